@@ -180,9 +180,9 @@ package enum FeedActivity: Sendable, Equatable {
 }
 
 extension PartitionID {
-    /// Where the feed keeps a partition. The key partition, whose number is the greatest, comes
+    /// Where the feed keeps a partition. Keys and audit, whose numbers are the greatest, come
     /// first: the array stays as short as there are partitions, and is copied while a sync looks.
-    var feedPlace: Int { self == .keys ? 0 : Int(raw) + 1 }
+    var feedPlace: Int { Int(raw &+ 2) }
 }
 
 extension Change {

@@ -53,7 +53,7 @@ extension LogCut {
 extension Node {
     /// Everything that lies here, also what may not have been answered: for a cluster that lost its majority.
     package func cutRemains() throws -> LogCut<Store.View> {
-        try cutLogs([.keys, .control] + map.all, at: HybridTimestamp(.max), applied: nil)
+        try cutLogs(map.groups, at: HybridTimestamp(.max), applied: nil)
     }
 
     private var stored: LogRecovery<Store, Store> {

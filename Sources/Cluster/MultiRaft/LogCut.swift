@@ -143,7 +143,7 @@ extension Node {
 
     /// Everything that anybody was answered before this call, and nothing half. Blocks, but holds up nobody.
     package func cutLogs() throws -> LogCut<Store.View> {
-        let partitions = [.control] + map.all
+        let partitions = map.shipped
         try blocking { [self] in try await readBarrier([.keys] + partitions) }
         // Nobody was answered before that was committed, and so it is applied here. This node's clock may be past
         // that, and would never be closed where its time was set back.
@@ -168,14 +168,14 @@ extension Node {
     /// knows. Asks nobody.
     package func cutClosedLogs() throws -> LogCut<Store.View>? {
         guard !isAlone else { return try cutLogs() }
-        let clock = ([.keys, .control] + map.all).map { closed($0) }.min() ?? .zero
+        let clock = map.groups.map { closed($0) }.min() ?? .zero
         return clock > .zero ? try cutLogs(at: clock) : nil
     }
 
     package func logView() -> Store.View { logStore.view() }
 
     private func cutLogs(at clock: HybridTimestamp) throws -> LogCut<Store.View> {
-        let partitions = [.control] + map.all
+        let partitions = map.shipped
         let applied = Dictionary(uniqueKeysWithValues: partitions.map { ($0, self.applied($0)) })
         return try cutLogs(partitions, at: clock, applied: applied)
     }

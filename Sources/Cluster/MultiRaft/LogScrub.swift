@@ -18,7 +18,7 @@ extension Node {
     ///
     /// - Returns: the damaged ones.
     package func scrub(_ scrub: inout LogScrub, records: Int) throws -> [LogFinding] {
-        let all = [.control, .keys] + map.all
+        let all = map.groups
         let (partition, next) = scrub.place ?? (all[0], .zero)
         var settings = MessageLogSettings()
         // A start looks at the end of the log. Here it is only to be found.

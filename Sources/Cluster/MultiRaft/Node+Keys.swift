@@ -39,13 +39,13 @@ extension Node {
     /// Calls `done`, which must be quick, once this node's rows say who holds which partition now; with
     /// false where nobody can tell.
     func askMembers(_ done: @escaping @Sendable (Bool) -> Void) {
-        readBarrier([.keys, .control] + map.all) { done($0 == nil) }
+        readBarrier(map.groups) { done($0 == nil) }
     }
 
     /// Whether any partition has a replica of a node among its members, by the rows.
     func isMember(_ node: NodeID) throws -> Bool {
         let view = view()
-        return try ([.keys, .control] + map.all).contains { partition in
+        return try map.groups.contains { partition in
             guard let row = try view.reader(partition).group else { return true }
             let members = try ReplicaGroup(decoding: row.group).members
             return members.members.contains { $0.node == node }

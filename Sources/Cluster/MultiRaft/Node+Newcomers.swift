@@ -60,7 +60,7 @@ extension Node {
         var members = Set(settings.peers)
         var known: [PartitionID: ReplicaID] = [:]
         var voters: [PartitionID: Set<NodeID>] = [:]
-        for partition in [.keys, .control] + map.all {
+        for partition in map.groups {
             let stored = try recovery.recover(partition).log.hardState.replica
             let promised = recovery.mark?.entry(for: partition)?.hardState.replica ?? ReplicaID.none
             known[partition] = max(stored, promised)
@@ -96,13 +96,13 @@ extension Node {
     }
 
     /// What a snapshot held of a partition, for a replica that promised nothing yet: the leader sees how far it fits. The
-    /// key partition is handed over.
+    /// key partition and the record are handed over.
     private func seededLog(
         of newcomer: Newcomers.Replica,
         _ bounds: MessageLogSettings,
         into rows: inout WriteBatch
     ) throws -> MessageLog<Store>? {
-        guard settings.isSeeded, newcomer.partition != .keys else { return nil }
+        guard settings.isSeeded, ![.keys, .audit].contains(newcomer.partition) else { return nil }
         // What any replica wrote has a later life: only a seed is adopted, and once.
         let seed = ReplicaID(of: newcomer.id.node)
         var log = try MessageLog.recover(

@@ -68,7 +68,7 @@ extension Node {
         var rows = WriteBatch()
         var replaced: [RowSpace] = []
         // Whose log is damaged cannot fold its rows anew yet: the old ones are all there is.
-        for partition in [.keys, .control] + map.all where isServed(partition) {
+        for partition in map.groups where isServed(partition) {
             var generations = try RowGenerations(of: partition, in: stateStore)
             let others = generations.keepOnly(spaces[partition].generation)
             guard !others.isEmpty else { continue }

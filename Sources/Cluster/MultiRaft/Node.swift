@@ -33,6 +33,8 @@ package struct NodeSettings: Sendable {
     package var peers: [NodeID] = []
     /// Its logs were filled before its first start: its replicas go on from there.
     package var isSeeded = false
+    /// Its disks were made by a release without the audit partition, and may not have got it yet.
+    package var predatesAudit = false
     /// Entries in one message to a follower.
     package var appendBytes = NodeBounds.appendBytes
     package init(serverName: String, partitions: Int) {
@@ -353,14 +355,19 @@ package final class Node<Store: KeyValueStore>: Sendable {
         guard ServerName(serverName) != nil else { throw NodeError.invalidServerName(serverName) }
         let life = Mark.incarnation(after: mark)
         shared.begin(incarnation: mark == nil ? shared.uncountedIncarnation() : life)
-        var (logs, findings, awaited) = try recover(mark)
+        var (logs, findings, awaited, late) = try recover(mark)
         let floor = try ClockFloor.stored(in: logStore)
         try checkRing(against: logs[.control]?.log)
         try willBegin(logs.values.map(\.log.markEntry) + awaited.marks)
         if awaited.replicas.isEmpty, logs.values.allSatisfy({ $0.log.isUnclaimed }) {
             try foundCluster(&logs)
+        } else if let late {
+            try logStore.write(late.rows, sync: true)
+            logs[.audit]?.log = late.log
+            logs[.audit]?.log.markDurable(late.log.tail)
+            try writeMark([late.log.markEntry])
         }
-        shared.spaces = try placeRows([.keys, .control] + map.all, progress)
+        shared.spaces = try placeRows(map.groups, progress)
         keys.use(shared.spaces[.keys])
         let stored = StoredNode(
             logs: logs,
@@ -395,7 +402,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     /// Gives the host a replica of every partition that can be served.
     func open(_ stored: StoredNode, _ progress: (String) -> Void) throws {
         let maker = self.maker
-        let all = [.keys, .control] + map.all
+        let all = map.groups
         let peers = settings.peers
         if !peers.isEmpty { host.inbox.put(.control { $0.setPeers(peers) }) }
         expect(stored.awaited)
@@ -415,7 +422,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     /// Calls back once every partition is served here, or out of service. `done` must be quick.
     func whenServing(_ done: @escaping @Sendable () -> Void) {
         let token = shared.register(read: { _ in done() })
-        host.inbox.put(.input(.awaitReady([.keys, .control] + map.all, token: token)))
+        host.inbox.put(.input(.awaitReady(map.groups, token: token)))
     }
 
     /// What a node does once its rows hold what its logs said.
@@ -439,7 +446,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
     private func recover(
         _ mark: Mark?
     ) throws -> (
-        logs: [PartitionID: RecoveredLog<Store>], findings: [LogFinding], awaited: AwaitedReplicas
+        logs: [PartitionID: RecoveredLog<Store>], findings: [LogFinding], awaited: AwaitedReplicas,
+        late: (log: MessageLog<Store>, rows: WriteBatch)?
     ) {
         var recovery = LogRecovery(log: logStore, rows: stateStore, mark: mark)
         recovery.settings.cacheBytesMax = NodeBounds.logCacheBytes
@@ -448,7 +456,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         var findings: [LogFinding] = []
         var lost: [LogFinding] = []
         var left: UInt64 = 0
-        for partition in [.keys, .control] + map.all {
+        for partition in map.groups {
             let found = try recovery.recover(partition)
             let finding = LogFinding(partition: partition, verdict: found.verdict)
             if try recovery.stops(found) {
@@ -460,11 +468,12 @@ package final class Node<Store: KeyValueStore>: Sendable {
             let applied = try recovery.applied(partition)
             if applied < found.log.lastIndex { left += found.log.lastIndex.raw - applied.raw }
         }
+        let late = try lateAuditLog(beside: logs, recovery)
         // The founding wrote the first record of all of them, or of none.
         let empty = logs.keys.filter { logs[$0]?.log.isUnclaimed == true }
-        if empty.count < map.count + 2 || !settings.peers.isEmpty {
+        if empty.count < map.groups.count || !settings.peers.isEmpty {
             let missing = Amnesia.endMissing(have: .zero, promised: LogIndex(1))
-            for partition in empty.sorted() {
+            for partition in empty.sorted() where partition != .audit || late == nil {
                 logs[partition] = nil
                 lost.append(LogFinding(partition: partition, verdict: .amnesia(missing)))
             }
@@ -474,7 +483,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
             awaited.replicas.isEmpty ? lost : awaited.bearable(lost, beside: logs.count)
         )
         shared.beginReplay(left)
-        return (logs, findings, awaited)
+        return (logs, findings, awaited, late)
     }
 
     /// The first start of a node founds a cluster: its own, until others join.
@@ -513,7 +522,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         maker.raft.maxMessageBytes = settings.appendBytes
         maker.raft.maxInflightBytes = max(
             settings.appendBytes,
-            NodeBounds.inflightBytes / (map.count + 2)
+            NodeBounds.inflightBytes / map.groups.count
         )
         return maker
     }

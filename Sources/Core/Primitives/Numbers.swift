@@ -60,8 +60,12 @@ package struct PartitionID: Hashable, Comparable, Sendable, CustomStringConverti
     package static let control = PartitionID(0)
     /// The partition that holds room, user and server keys.
     package static let keys = PartitionID(0xFFFF)
+    /// The partition that holds the record of logins and privileged acts.
+    package static let audit = PartitionID(0xFFFE)
     @inlinable package static func < (a: PartitionID, b: PartitionID) -> Bool { a.raw < b.raw }
-    package var description: String { self == .keys ? "keys" : String(raw) }
+    package var description: String {
+        self == .keys ? "keys" : self == .audit ? "audit" : String(raw)
+    }
 }
 
 /// 128 bits that name one command: a retry carries the same value and gets the same answer.

@@ -66,7 +66,8 @@ struct ItemOrder {
             }
         case .records(let partition, let entries):
             guard let first = entries.first, let last = entries.last,
-                first.index == (ends[partition] ?? .zero).next, partition.raw <= partitions
+                first.index == (ends[partition] ?? .zero).next,
+                partition.raw <= partitions || partition == .audit
             else { return false }
             ends[partition] = last.index
             records += UInt64(entries.count)

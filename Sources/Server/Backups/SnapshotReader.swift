@@ -1,4 +1,5 @@
 import Encryption
+import Primitives
 
 /// Reads a snapshot file from front to back.
 package struct SnapshotReader: ~Copyable, RestoreSource {
@@ -29,8 +30,9 @@ package struct SnapshotReader: ~Copyable, RestoreSource {
             throw ArchiveError.foreign("what stands at byte \(place) cannot be read: \(error)")
         }
         if case .end(let count, _) = item {
-            let isWhole =
-                count == order.records && order.ends.count == Int(manifest.partitions) + 1
+            // Older snapshots have no audit partition.
+            let logs = order.ends.keys.count { $0 != .audit }
+            let isWhole = count == order.records && logs == Int(manifest.partitions) + 1
             guard isWhole, try archive.next() == nil else {
                 throw ArchiveError.damaged(
                     "\(count) records were written, and \(order.records) are here"

@@ -16,7 +16,7 @@ struct ClosedTime {
 
     mutating func note(_ node: RocksNode) {
         guard !node.isAlone else { return }
-        let now = ([.keys, .control] + node.map.all).map { node.closed($0) }.min() ?? .zero
+        let now = node.map.groups.map { node.closed($0) }.min() ?? .zero
         defer { before = now }
         guard before > .zero, before < now else { return }
         // A full disk has other things to say.

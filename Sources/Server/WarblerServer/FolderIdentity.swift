@@ -2,7 +2,9 @@ import Configuration
 
 /// Whose data a folder holds: fixed by its first start, or by joining, in a file that people may read.
 struct FolderIdentity {
-    private static let title = "warbler 2"
+    private static let title = "warbler 3"
+    /// Of a folder that was made without the audit partition, until it has served with it.
+    private static let titleBeforeAudit = "warbler 2"
 
     var serverName: String
     var partitions: Int
@@ -20,9 +22,20 @@ struct FolderIdentity {
         try TextFile.write(text, to: Self.path(in: directory))
     }
 
+    static func predatesAudit(_ directory: String) -> Bool {
+        TextFile.read(path(in: directory))?.hasPrefix(titleBeforeAudit + "\n") == true
+    }
+
+    /// The file, with today's title in place of the one before.
+    private static func text(in directory: String) -> String? {
+        TextFile.read(path(in: directory)).map {
+            predatesAudit(directory) ? title + $0.dropFirst(titleBeforeAudit.count) : $0
+        }
+    }
+
     /// What the folder says of itself.
     static func read(in directory: String) throws -> FolderIdentity {
-        let lines = (TextFile.read(path(in: directory)) ?? "").split(separator: "\n")
+        let lines = (text(in: directory) ?? "").split(separator: "\n")
         let words = lines.map { $0.split(separator: " ", maxSplits: 1).last.map(String.init) ?? "" }
         guard lines.count == 4, lines[0] == title, let partitions = Int(words[2]) else {
             throw StartFailure(
@@ -37,7 +50,7 @@ struct FolderIdentity {
     /// Writes it into a folder that is new, and holds any other against it.
     func check(in directory: String, willBegin: (String) throws -> Void) throws {
         let path = Self.path(in: directory)
-        guard let found = TextFile.read(path) else {
+        guard let found = Self.text(in: directory) else {
             guard !NodeFiles.hasLog(directory) else {
                 throw StartFailure(
                     "E-NODE-NAME",
@@ -55,7 +68,7 @@ struct FolderIdentity {
             throw StartFailure(
                 "E-NODE-VERSION",
                 "the data folder says '\(had.first ?? "")', this release reads '\(Self.title)' "
-                    + "only: start the release that made it, or choose an empty folder",
+                    + "and '\(Self.titleBeforeAudit)' only: start the release that made it, or choose an empty folder",
                 exitStatus: 78
             )
         }

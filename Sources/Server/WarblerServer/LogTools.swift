@@ -16,7 +16,7 @@ struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
     private func partitions(_ request: AdminRequest) throws(AdminFailure) -> [PartitionID] {
         if let number = request.arguments["partition"] {
             guard let partition = PartitionID(argument: number) else {
-                throw .badArgument("a partition is a number from 0 to 65535, or `keys`")
+                throw .badArgument("a partition is a number from 0 to 65535, `keys` or `audit`")
             }
             return [partition]
         }
@@ -211,14 +211,15 @@ struct LossList {
 }
 
 extension PartitionID {
-    /// As the command line has it: a number, or the name of the key partition.
+    /// As the command line has it: a number, or the name of one that has a name.
     init?(argument: AdminValue) {
         if let number = argument.integer ?? argument.string.flatMap({ Int64($0) }) {
             guard let raw = UInt16(exactly: number) else { return nil }
             self.init(raw)
         } else {
-            guard argument.string == PartitionID.keys.description else { return nil }
-            self = .keys
+            let named = [PartitionID.keys, .audit].first { $0.description == argument.string }
+            guard let named else { return nil }
+            self = named
         }
     }
 }

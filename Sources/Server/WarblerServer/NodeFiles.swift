@@ -4,6 +4,7 @@ import Encryption
 import Glibc
 import KeyFiles
 import KeyValue
+import Keyspace
 import LogFiles
 import MessageLog
 import MultiRaft
@@ -126,7 +127,7 @@ struct NodeFiles: Sendable {
         }
         mark = try MarkKeeper(
             path: directory + "/mark",
-            partitions: configuration.partitions.count + 2
+            partitions: PartitionMap(count: configuration.partitions.count).groups.count
         )
         let rows = options(.state(configuration, encryption))
         var records = options(.log(configuration, encryption))

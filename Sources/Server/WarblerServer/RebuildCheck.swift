@@ -39,7 +39,7 @@ struct RebuildCheck {
         _ progress: (AdminValue) -> Void
     ) throws -> AdminValue {
         let map = PartitionMap(count: configuration.partitions.count)
-        return try alone { try run([.control, .keys] + map.all, progress) }
+        return try alone { try run(map.groups, progress) }
     }
 
     /// Empties its folder.

@@ -258,6 +258,7 @@ final class Service: Sendable {
         var settings = NodeSettings(configuration)
         cluster.fill(&settings)
         settings.isSeeded = SeededFolder.isSeeded(files.directory)
+        settings.predatesAudit = FolderIdentity.predatesAudit(files.directory)
         let node = RocksNode(
             settings: settings,
             log: files.log,
@@ -317,10 +318,13 @@ final class Service: Sendable {
         } catch { throw StartFailure(error) }
         for finding in findings { logger.record(finding) }
         if settings.isSeeded { SeededFolder.finish(in: files.directory) }
+        if settings.predatesAudit {
+            try FolderIdentity(configuration, mode).write(in: files.directory)
+        }
         warnOfTime(node.clock)
         // Where it was stopped before it had written down who the nodes are.
         cluster.rosterMayHaveChanged()
-        for partition in [PartitionID.control, .keys] + node.map.all {
+        for partition in node.map.groups {
             feed.publish([], partition: partition, applied: node.applied(partition))
         }
         RocksKeyValueStore.returnFreeMemory()

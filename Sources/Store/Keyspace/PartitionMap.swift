@@ -17,5 +17,10 @@ package struct PartitionMap: Sendable, Equatable {
         hash ^= hash >> 32
         return PartitionID(UInt16(hash % UInt64(count)) + 1)
     }
+    /// The data partitions.
     package var all: [PartitionID] { (1...count).map { PartitionID(UInt16($0)) } }
+    /// Every Raft group that a node has a replica of, the vital ones first.
+    package var groups: [PartitionID] { [.keys] + shipped }
+    /// Those whose logs are in backups and snapshots: keys go there apart from their log.
+    package var shipped: [PartitionID] { [.control] + all + [.audit] }
 }

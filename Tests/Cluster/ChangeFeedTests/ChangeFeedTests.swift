@@ -373,6 +373,6 @@ struct ChangeFeedTests {
         #expect(feed.published(.keys) == LogIndex(3) && feed.published(.control) == LogIndex(4))
         let listening = listen()
         #expect(listening.bound(.keys) == LogIndex(3) && listening.bound(rooms) == LogIndex(10))
-        #expect(feed.statistics.places == 4)
+        #expect(feed.statistics.places == 5)
     }
 }

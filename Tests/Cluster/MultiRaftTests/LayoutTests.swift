@@ -72,8 +72,8 @@ struct LayoutTests {
         #expect(node.view().reader(partition).keys.space == RowSpace(partition, Generation(2)))
         #expect(try node.timeline(of: room) == timeline)
         #expect(try home.rows(.first, of: partition) > 40, "until the new ones are on disk")
-        #expect(try node.dropOldRows() == 6)
-        for each in [.keys, .control] + node.map.all {
+        #expect(try node.dropOldRows() == 7)
+        for each in node.map.groups {
             #expect(try home.rows(.first, of: each) == 0)
             #expect(try RowGenerations(of: each, in: home.state).layouts.count == 1)
         }

@@ -73,7 +73,7 @@ final class SteppedCluster {
             ClusterID(bytes: ring.clusterID),
             clock: HybridTimestamp(milliseconds: 1_700_000_000_000)
         )
-        for partition in [.control] + map.all + [.keys] {
+        for partition in map.groups {
             var log = try MessageLog.recover(partition, from: memory.log, mark: nil).log
             try founding.begin(
                 &log,

@@ -38,7 +38,7 @@ struct SteppedNodeTests {
         }
         // No ID is given out twice, whoever leads.
         #expect(zip(made, made.dropFirst()).allSatisfy { $0 + 2 <= $1 })
-        for partition in [.keys, .control] + cluster.map.all {
+        for partition in cluster.map.groups {
             try cluster.run {
                 Set(cluster.nodes.values.map { $0.node.applied(partition) }).count == 1
             }
@@ -79,7 +79,7 @@ struct SteppedNodeTests {
     func barriers() throws {
         let cluster = try SteppedCluster(nodes: 3)
         _ = try Self.makeKeys(cluster, 1)
-        let all = [.keys, .control] + cluster.map.all
+        let all = cluster.map.groups
         for id in cluster.nodes.keys.sorted() {
             #expect(try cluster.barrier(all, at: id) == nil)
         }

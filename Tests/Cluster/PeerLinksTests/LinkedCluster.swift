@@ -18,7 +18,7 @@ import Threads
 /// its own, and links to the others over loopback.
 final class LinkedCluster: Sendable {
     static let map = PartitionMap(count: 6)
-    static let all = [.control, .keys] + map.all
+    static let all = map.groups
 
     private let folder = NSTemporaryDirectory() + "linked-\(UUID().uuidString)"
     private let ring = ClusterRing.create(

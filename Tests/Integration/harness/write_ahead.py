@@ -10,7 +10,7 @@ BLOCK_BYTES = 32_768
 PIECE_HEAD_BYTES = 7
 FULL, FIRST, LAST = 1, 2, 4
 RECORDS_FAMILY = 1
-KEYS_PARTITION = 0xFFFF
+NAMED_PARTITIONS = {0xFFFF: "keys", 0xFFFE: "audit"}
 
 # Tags of a batch's rows: with a family, and with a value or an end behind the key.
 PUT = 0x5
@@ -82,7 +82,7 @@ def _records(batch):
             blob()
         if tag == PUT and family == RECORDS_FAMILY:
             partition = int.from_bytes(key[:2], "big")
-            name = "keys" if partition == KEYS_PARTITION else str(partition)
+            name = NAMED_PARTITIONS.get(partition, str(partition))
             yield name, int.from_bytes(key[2:10], "big")
 
 

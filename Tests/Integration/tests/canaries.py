@@ -122,7 +122,7 @@ def canaries(context):
 def _inspect(node):
     """The output of `log.inspect`, content not asked for, of every partition."""
     output = b""
-    for partition in range(PARTITIONS + 1):
+    for partition in [*range(PARTITIONS + 1), "audit"]:
         done = node.offline("log.inspect", {"partition": partition, "from": 1, "count": 200})
         assert done.returncode == 0, f"log.inspect {partition}: {done.stdout}{done.stderr}"
         output += done.stdout.encode()

@@ -85,9 +85,9 @@ def members(context):
     # A learner takes the drained one's place, and its leaders go elsewhere.
     drained = cluster.nodes["b"]
     moved = cluster.nodes["a"].cli("cluster", "transfer", "b", "--json").stdout
-    assert '"leads": 10' in moved and '"of": 10' in moved, moved
+    assert '"leads": 11' in moved and '"of": 11' in moved, moved
     # Metrics are a second old.
-    cluster.wait_until(lambda _: drained.metric("warbler_partition_leads") == 10)
+    cluster.wait_until(lambda _: drained.metric("warbler_partition_leads") == 11)
     assert drained.metric("warbler_peer_up") == 3
     assert drained.metric("warbler_peer_sent_bytes_total") > 0
     assert '"drained": true' in cluster.nodes["a"].cli("cluster", "drain", "b", "--json").stdout

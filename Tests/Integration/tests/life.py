@@ -284,7 +284,7 @@ def status(context):
     assert said["log"]["disk_bytes"] > 4_096 and said["state"]["disk_bytes"] > 4_096, said
     assert said["disk"]["free_bytes"] > 0 and said["keys"]["data_epoch"] == 1, said
     names = [row["partition"] for row in said["partitions"]]
-    assert names == ["0", "1", "2", "3", "4", "keys"], names
+    assert names == ["0", "1", "2", "3", "4", "audit", "keys"], names
     for row in said["partitions"]:
         _check_shape(row, PARTITION_SHAPE, f"partition {row['partition']}")
         assert row["leader"] and row["applied"] == row["commit"] == row["last"] > 0, row

@@ -46,7 +46,7 @@ def one_is_left(context):
     plan = json.loads(left.cli("cluster", "recover", "--json").stdout)
     text = plan["complete_until"]
     until = datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc).timestamp()
-    assert len(plan["partitions"]) == 10, plan
+    assert len(plan["partitions"]) == 11, plan
     assert left.is_running(), "a dry run changes nothing"
     done = json.loads(left.cli("cluster", "recover", "--yes", "--json", timeout=120).stdout)
     assert done["complete_until"] >= text, (done, plan)

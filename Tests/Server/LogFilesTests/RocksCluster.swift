@@ -46,7 +46,7 @@ final class RocksCluster {
     }
 
     static let map = PartitionMap(count: 2)
-    static let all = [.control, .keys] + map.all
+    static let all = map.groups
 
     let folder = NSTemporaryDirectory() + "cluster-\(UUID().uuidString)"
     private(set) var machines: [NodeID: Machine] = [:]

@@ -38,7 +38,8 @@ struct SeededFolder {
         )
         var logs: [PartitionID: MessageLog<RocksKeyValueStore>] = [:]
         /// Behind a record that was lost where the snapshot was made, the others know better.
-        var ended: Set<PartitionID> = []
+        /// So they do of the record, where a loss does not show in the snapshot's history.
+        var ended: Set<PartitionID> = [.audit]
         var batch = WriteBatch()
         var records: UInt64 = 0
         func write() throws {

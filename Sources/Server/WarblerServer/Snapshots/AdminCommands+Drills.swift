@@ -63,7 +63,7 @@ extension AdminCommands {
             moment: number("moment"),
             records: number("records"),
             messages: number("messages_opened"),
-            partitions: UInt16(node.map.count + 1),
+            partitions: UInt16(node.map.shipped.count),
             trouble: String((request.arguments["trouble"]?.string ?? "").prefix(200))
         )
         do { try drills.note(done, .recovery, of: target) } catch { throw Self.failure(error) }

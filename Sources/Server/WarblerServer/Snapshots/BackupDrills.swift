@@ -234,7 +234,7 @@ final class BackupDrills: Sendable {
     ///
     /// - Parameter first: Where the last drill left off.
     private func choose(from first: UInt16) throws -> (partitions: [PartitionID], left: UInt16) {
-        let all = source.node.map.all
+        let all = source.node.map.all + [.audit]
         let folder = files.directory + "/state"
         let size = try fileNames(in: folder).reduce(0) { $0 + UInt64(fileSize("\(folder)/\($1)")) }
         let free = disk.freeBytes > disk.lowBytes ? disk.freeBytes - disk.lowBytes : 0

@@ -3,6 +3,7 @@ import Encryption
 import Homeserver
 import KeyFiles
 import KeyValue
+import Keyspace
 import MessageLog
 import Partitions
 import Primitives
@@ -229,7 +230,9 @@ struct RestoredLogs {
     }
 
     private mutating func endLogs() throws {
-        guard logs.count == Int(manifest.partitions) + 1 else {
+        // Older backups have none: it begins with the restore.
+        if logs[.audit] == nil { logs[.audit] = restoration.begin(.audit, in: store, into: &batch) }
+        guard logs.count == PartitionMap(count: Int(manifest.partitions)).shipped.count else {
             throw StartFailure(
                 "E-RESTORE-MOMENT",
                 "there was no server at \(utc(end)) yet",

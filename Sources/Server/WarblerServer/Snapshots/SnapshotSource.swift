@@ -79,7 +79,7 @@ struct SnapshotSource: Sendable {
 
     /// The last record of each partition that backups ship, as far as it is applied here.
     var shippedEnds: [PartitionID: LogIndex] {
-        let partitions = [.control] + node.map.all
+        let partitions = node.map.shipped
         return Dictionary(uniqueKeysWithValues: partitions.map { ($0, node.applied($0)) })
     }
 

@@ -216,7 +216,7 @@ final class TargetShipper: @unchecked Sendable {
     /// This node cannot say that it has everything up to now: one partition is enough to hold up all.
     private func waitsForTime() -> Waits {
         let node = source.node
-        let closed = ([.keys, .control] + node.map.all).map { ($0, node.closed($0)) }
+        let closed = node.map.groups.map { ($0, node.closed($0)) }
         let last = closed.min { $0.1 < $1.1 }
         let partition = "partition \(last?.0 ?? .control)"
         guard let moment = last?.1, moment > .zero else {

@@ -1,4 +1,5 @@
 import KeyValue
+import Keyspace
 import MessageLog
 import MultiRaft
 import Partitions
@@ -137,17 +138,18 @@ final class NodeDisk {
 
 /// Partitions in the order that the simulation keeps what it knows of them in.
 struct Places: Sendable {
+    let map: PartitionMap
     let partitions: [PartitionID]
 
     init(dataPartitions: Int) {
-        partitions =
-            [.keys, .control] + (1...dataPartitions).map { PartitionID(UInt16($0)) }
+        map = PartitionMap(count: dataPartitions)
+        partitions = map.groups
     }
 
     var count: Int { partitions.count }
 
     subscript(_ partition: PartitionID) -> Int {
-        partition == .keys ? 0 : Int(partition.raw) + 1
+        partition == .keys ? 0 : partition == .audit ? count - 1 : Int(partition.raw) + 1
     }
 
     /// Whose hard state lies under a key of the meta family.

@@ -23,7 +23,7 @@ final class NodeReading: Sendable {
         _ output: Shared<NodeOutput>
     ) {
         self.output = output
-        for partition in [.control, .keys] + node.map.all {
+        for partition in node.map.groups {
             feed.publish([], partition: partition, applied: node.applied(partition))
         }
         let service = ReadService(

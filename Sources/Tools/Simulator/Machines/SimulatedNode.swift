@@ -83,7 +83,7 @@ final class SimulatedNode {
     ) throws {
         life += 1
         heardFloors = [:]
-        var settings = NodeSettings(serverName: "sim.example", partitions: places.count - 2)
+        var settings = NodeSettings(serverName: "sim.example", partitions: places.map.count)
         settings.node = id
         settings.peers = peers
         settings.host.awayTicks = awaySeconds * 10

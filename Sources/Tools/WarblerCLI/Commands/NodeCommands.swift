@@ -92,7 +92,9 @@ struct LogVerify: ParsableCommand {
             """
     )
 
-    @Option(help: ArgumentHelp("Only this partition: a number, or `keys`.", valueName: "name"))
+    @Option(
+        help: ArgumentHelp("Only this partition: a number, `keys` or `audit`.", valueName: "name")
+    )
     var partition: String?
     @OptionGroup var node: NodeOptions
 
@@ -111,7 +113,7 @@ struct LogInspect: ParsableCommand {
         abstract: "Lists records of a partition: headers and kinds of facts, never content."
     )
 
-    @Argument(help: "Partition: a number, or `keys`.") var partition: String
+    @Argument(help: "Partition: a number, `keys` or `audit`.") var partition: String
     @Option(help: ArgumentHelp("First index.", valueName: "index")) var from: Int64 = 1
     @Option(help: ArgumentHelp("Most records to list.", valueName: "number"))
     var count: Int64 = 20

@@ -61,7 +61,7 @@ final class WatchedCluster {
     static let step: UInt64 = 5_000_000
 
     let machines: [Machine]
-    let partitions = [PartitionID.keys, .control, PartitionID(1), PartitionID(2)]
+    let partitions = [PartitionID.keys, .control, PartitionID(1), PartitionID(2), .audit]
     /// Directed links that carry nothing.
     var cuts: Set<[Int]> = []
     /// In percent.
@@ -108,7 +108,7 @@ final class WatchedCluster {
         let secrets = Mutex(SeededGenerator(seed: random.next()))
         let clock = machine.clock
         let node = Node<Store>(
-            settings: NodeSettings(serverName: "test.example", partitions: partitions.count - 2),
+            settings: NodeSettings(serverName: "test.example", partitions: partitions.count - 3),
             log: machine.log,
             state: machine.state,
             ring: ring,

@@ -88,7 +88,7 @@ final class TestCluster: Sendable {
                 ClusterID(bytes: ring.clusterID),
                 clock: HybridTimestamp(milliseconds: 1_700_000_000_000)
             )
-            for partition in [.control] + PartitionMap(count: 4).all + [.keys] {
+            for partition in PartitionMap(count: 4).groups {
                 var log = try MessageLog.recover(partition, from: place.log, mark: nil).log
                 try founding.begin(
                     &log,

@@ -8,7 +8,7 @@ import Projections
 
 /// What a server has recorded, seen from below.
 extension TestServer {
-    private var partitions: [PartitionID] { [.control, .keys] + node.map.all }
+    private var partitions: [PartitionID] { node.map.groups }
 
     /// Returns once the partitions owe each other nothing: every message in an outbox is folded by
     /// its target, those that are due to be forgotten are, and nobody asks for keys. From then on

@@ -132,7 +132,7 @@ final class TestServer: Sendable {
             thread.detach()
         }
         try started.get()
-        for partition in node.map.all + [.control, .keys] {
+        for partition in node.map.groups {
             feed.publish([], partition: partition, applied: node.applied(partition))
         }
         let reading = ReadService(
