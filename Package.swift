@@ -99,9 +99,10 @@ let package = Package(
             in: "Core",
             [
                 "Primitives", "MatrixModel", "MatrixRules", "KeyValue", "Keyspace", "Encryption",
-                "Projections",
+                "Projections", "AuditLog",
             ]
         ),
+        pure("AuditLog", in: "Core", ["Primitives", "MatrixModel", "Encryption"]),
         pure("Sync", in: "Core", ["Primitives", "MatrixModel", "MatrixRules"]),
 
         // MARK: Store
@@ -161,6 +162,14 @@ let package = Package(
         // MARK: Server
         effectful("Configuration", in: "Server", [yams]),
         effectful("AdminProtocol", in: "Server"),
+        effectful(
+            "AuditTrail",
+            in: "Server",
+            [
+                "Primitives", "MatrixModel", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol",
+                "Threads",
+            ]
+        ),
         effectful("Observability", in: "Server", [logging]),
         .target(
             name: "CZlib",
@@ -214,7 +223,7 @@ let package = Package(
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "Partitions", "MultiRaft", "Sync", "HTTPService",
                 "Identity", "Reading", "Threads", "Blobs", "Media", "Egress", "CQRCode",
-                "Providers",
+                "Providers", "AuditLog",
             ]
         ),
         effectful(
@@ -244,6 +253,7 @@ let package = Package(
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "MessageLog", "Projections", "RocksKeyValue", "Partitions",
                 "MultiRaft", "PeerLinks", "LogFiles", "Backups", "Configuration", "AdminProtocol",
+                "AuditLog", "AuditTrail",
                 "Observability", "HTTPService", "Identity", "Reading", "Gateway", "Threads",
                 "Blobs", "Media", "Egress", "Pushing", "Providers",
                 arguments,
@@ -257,6 +267,7 @@ let package = Package(
         .executableTarget(
             name: "warbler",
             dependencies: [
+                "AuditLog", "AuditTrail",
                 "AdminProtocol", "Backups", "Configuration", "Encryption", "KeyFiles",
                 "Observability", "Primitives", "Threads", arguments,
             ],

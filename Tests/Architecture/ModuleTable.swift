@@ -45,9 +45,10 @@ enum ModuleTable {
             .pure,
             [
                 "Primitives", "MatrixModel", "MatrixRules", "KeyValue", "Keyspace", "Encryption",
-                "Projections",
+                "Projections", "AuditLog",
             ]
         ),
+        Module("Core/AuditLog", .pure, ["Primitives", "MatrixModel", "Encryption"]),
         Module("Core/Sync", .pure, ["Primitives", "MatrixModel", "MatrixRules"]),
     ]
 
@@ -102,6 +103,14 @@ enum ModuleTable {
     private static let server = [
         Module("Server/Configuration", .effectful, ["Yams"]),
         Module("Server/AdminProtocol", .effectful),
+        Module(
+            "Server/AuditTrail",
+            .effectful,
+            [
+                "Primitives", "MatrixModel", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol",
+                "Threads",
+            ]
+        ),
         Module("Server/Observability", .effectful, ["Logging"]),
         Module("Server/CZlib", .foreign),
         Module("Server/CQRCode", .foreign),
@@ -152,7 +161,7 @@ enum ModuleTable {
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "Partitions", "MultiRaft", "Sync", "HTTPService",
                 "Identity", "Reading", "Threads", "Blobs", "Media", "Egress", "CQRCode",
-                "Providers",
+                "Providers", "AuditLog",
             ]
         ),
         Module(
@@ -185,6 +194,7 @@ enum ModuleTable {
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "KeyFiles", "MessageLog", "Projections", "RocksKeyValue", "Partitions",
                 "MultiRaft", "PeerLinks", "LogFiles", "Backups", "Configuration", "AdminProtocol",
+                "AuditLog", "AuditTrail",
                 "Observability", "HTTPService", "Identity", "Reading", "Gateway", "Threads",
                 "Blobs", "Media", "Egress", "Pushing", "Providers", "ArgumentParser",
                 "Logging",
@@ -197,6 +207,7 @@ enum ModuleTable {
             "Tools/WarblerCLI",
             .effectful,
             [
+                "AuditLog", "AuditTrail",
                 "AdminProtocol", "Backups", "Configuration", "Encryption", "KeyFiles",
                 "Observability", "Primitives", "Threads", "ArgumentParser",
             ]

@@ -75,6 +75,13 @@ package struct Command: Hashable, Sendable {
         case createKeys(CreateKeys)
         case destroyKeys(DestroyKeys)
         case restateKeys(RestateKeys)
+        // The record
+        indirect case audited(Audited)
+        case noteActs(NoteActs)
+        case signCheckpoint(SignCheckpoint)
+        case beginMonth(BeginMonth)
+        case setAuditMemo(SetAuditMemo)
+        case countFailures(CountFailures)
         // Between partitions
         case deliverMessage(DeliverMessage)
         case acknowledgeOutbox(AcknowledgeOutbox)
@@ -139,6 +146,12 @@ extension Command.Action {
         case .createKeys(let command): command
         case .destroyKeys(let command): command
         case .restateKeys(let command): command
+        case .audited(let command): command
+        case .noteActs(let command): command
+        case .signCheckpoint(let command): command
+        case .beginMonth(let command): command
+        case .setAuditMemo(let command): command
+        case .countFailures(let command): command
         case .deliverMessage(let command): command
         case .acknowledgeOutbox(let command): command
         case .changeNode(let command): command
@@ -206,6 +219,12 @@ extension Command.Action {
         case CreateKeys.kind: self = .createKeys(try .read(version, from: &reader))
         case DestroyKeys.kind: self = .destroyKeys(try .read(version, from: &reader))
         case RestateKeys.kind: self = .restateKeys(try .read(version, from: &reader))
+        case Audited.kind: self = .audited(try .read(version, from: &reader))
+        case NoteActs.kind: self = .noteActs(try .read(version, from: &reader))
+        case SignCheckpoint.kind: self = .signCheckpoint(try .read(version, from: &reader))
+        case BeginMonth.kind: self = .beginMonth(try .read(version, from: &reader))
+        case SetAuditMemo.kind: self = .setAuditMemo(try .read(version, from: &reader))
+        case CountFailures.kind: self = .countFailures(try .read(version, from: &reader))
         case DeliverMessage.kind: self = .deliverMessage(try .read(version, from: &reader))
         case AcknowledgeOutbox.kind:
             self = .acknowledgeOutbox(try .read(version, from: &reader))

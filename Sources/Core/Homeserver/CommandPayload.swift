@@ -1,3 +1,4 @@
+package import AuditLog
 package import Primitives
 
 /// What each kind of command provides: what it asks for, how that is written, and what comes of it.
@@ -31,6 +32,9 @@ package protocol CommandPayload: Versioned {
     /// Roughly what it adds to the log, in bytes.
     var bytesRecorded: Int { get }
 
+    /// What its line in the record says of it, such as what was before and after. Nothing personal.
+    func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail]
+
     /// Decides against the leader's state. Facts it returns are taken as appended.
     func decide<Store, Keys>(
         in decider: inout Decider<Store, Keys>,
@@ -45,4 +49,5 @@ extension CommandPayload {
     package var relieves: Bool { false }
     package var largestContent: Int { 0 }
     package var bytesRecorded: Int { largestContent + Command.bytesAround }
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] { [] }
 }

@@ -72,6 +72,8 @@ package struct Decider<Store: KeyValueReader, Keys: KeyReader>: Sendable {
         switch command.action {
         // The hot kind goes without the existential.
         case .sendEvent(let send): try carryOut(send, of: command, context)
+        case .audited(let one):
+            try carryOut(one.action.payload, of: command, with: one.draft, context)
         default: try carryOut(command.action.payload, of: command, context)
         }
     }
@@ -79,6 +81,7 @@ package struct Decider<Store: KeyValueReader, Keys: KeyReader>: Sendable {
     private mutating func carryOut<Payload: CommandPayload>(
         _ payload: Payload,
         of command: Command,
+        with draft: LineDraft? = nil,
         _ context: DecisionContext
     ) throws -> Decision {
         if Payload.isRemembered, let known = try earlierAnswer(to: command, context) {
@@ -87,8 +90,10 @@ package struct Decider<Store: KeyValueReader, Keys: KeyReader>: Sendable {
         if let refusal = space.refusal(of: payload) { return .rejected(refusal) }
         let scopes = payload.scopes
         if let index = scopes.compactMap({ busy[$0] }).max() { return .wait(until: index) }
+        if let draft, !canSeal(draft) { return .parked }
         let decision = try payload.decide(in: &self, context)
         guard case .append(var facts, let answer) = decision else { return decision }
+        if let draft { facts.append(try line(draft, of: payload, facts, context)) }
         if Payload.isRemembered {
             facts.append(
                 .commandAnswered(

@@ -52,6 +52,11 @@ package enum Fact: Sendable, Hashable {
     case aliasReserved(AliasReserved)
     case aliasConfirmed(AliasConfirmed)
     case aliasRemoved(AliasRemoved)
+    // The record
+    case auditLineAdded(AuditLineAdded)
+    case checkpointSigned(CheckpointSigned)
+    case monthBegun(MonthBegun)
+    case auditMemoSet(AuditMemoSet)
     // Between partitions
     case outboxQueued(OutboxQueued)
     case outboxReceived(OutboxReceived)
@@ -122,6 +127,10 @@ package enum Fact: Sendable, Hashable {
         case .aliasReserved(let fact): fact
         case .aliasConfirmed(let fact): fact
         case .aliasRemoved(let fact): fact
+        case .auditLineAdded(let fact): fact
+        case .checkpointSigned(let fact): fact
+        case .monthBegun(let fact): fact
+        case .auditMemoSet(let fact): fact
         case .outboxQueued(let fact): fact
         case .outboxReceived(let fact): fact
         case .outboxAcknowledged(let fact): fact
@@ -202,6 +211,10 @@ package enum Fact: Sendable, Hashable {
         case AliasReserved.kind: self = .aliasReserved(try read(version, &reader))
         case AliasConfirmed.kind: self = .aliasConfirmed(try read(version, &reader))
         case AliasRemoved.kind: self = .aliasRemoved(try read(version, &reader))
+        case AuditLineAdded.kind: self = .auditLineAdded(try read(version, &reader))
+        case CheckpointSigned.kind: self = .checkpointSigned(try read(version, &reader))
+        case MonthBegun.kind: self = .monthBegun(try read(version, &reader))
+        case AuditMemoSet.kind: self = .auditMemoSet(try read(version, &reader))
         case OutboxQueued.kind: self = .outboxQueued(try read(version, &reader))
         case OutboxReceived.kind: self = .outboxReceived(try read(version, &reader))
         case OutboxAcknowledged.kind: self = .outboxAcknowledged(try read(version, &reader))

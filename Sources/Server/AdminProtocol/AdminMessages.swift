@@ -6,6 +6,8 @@ package struct AdminRequest: Sendable, Equatable {
     package let command: String
     /// An object; empty when the command takes nothing.
     package let arguments: AdminValue
+    /// Set by whoever takes the request. It does not travel.
+    package var caller: AdminCaller?
 
     package init(command: String, arguments: AdminValue = .object([])) {
         self.command = command

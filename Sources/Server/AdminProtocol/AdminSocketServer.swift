@@ -79,7 +79,7 @@ package final class AdminSocketServer: Sendable {
     }
 
     private func serve(_ connection: UnixSocket) {
-        guard let peer = connection.peerUserID(), peer == geteuid() || peer == 0 else {
+        guard let peer = connection.peer(), peer.user == geteuid() || peer.user == 0 else {
             try? connection.send(
                 AdminReply.failure(
                     AdminFailure(
@@ -90,21 +90,28 @@ package final class AdminSocketServer: Sendable {
             )
             return
         }
+        let caller = AdminCaller.process(peer.process, of: peer.user)
         connection.setReadTimeout(seconds: 300)
         var lines = LineReader(connection)
         while let line = try? lines.next() {
             if line.isEmpty { continue }
-            guard (try? connection.send(answer(line, on: connection).line)) != nil else { return }
+            let reply = answer(line, of: caller, on: connection)
+            guard (try? connection.send(reply.line)) != nil else { return }
         }
     }
 
-    private func answer(_ line: [UInt8], on connection: UnixSocket) -> AdminReply {
-        let request: AdminRequest
+    private func answer(
+        _ line: [UInt8],
+        of caller: AdminCaller,
+        on connection: UnixSocket
+    ) -> AdminReply {
+        var request: AdminRequest
         do throws(AdminParseError) {
             request = try AdminRequest(line: line)
         } catch {
             return .failure(.badArgument("the request is not understood: \(error)"))
         }
+        request.caller = caller
         do throws(AdminFailure) {
             return .result(
                 try handler(request) { try? connection.send(AdminReply.progress($0).line) }

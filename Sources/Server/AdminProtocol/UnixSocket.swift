@@ -43,12 +43,12 @@ package final class UnixSocket: Sendable {
     }
 
     /// The user who connected, by the kernel's word.
-    func peerUserID() -> uid_t? {
+    func peer() -> (process: pid_t, user: uid_t)? {
         // struct ucred: process, user and group ID, 32 bits each.
         var credentials: [UInt32] = [0, 0, 0]
         var size = socklen_t(12)
         let result = getsockopt(descriptor, SOL_SOCKET, SO_PEERCRED, &credentials, &size)
-        return result == 0 && size == 12 ? credentials[1] : nil
+        return result == 0 && size == 12 ? (pid_t(bitPattern: credentials[0]), credentials[1]) : nil
     }
 
     func setReadTimeout(seconds: Int) {

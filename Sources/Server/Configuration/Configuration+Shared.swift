@@ -6,7 +6,8 @@ extension Configuration {
             "server.public_base_url", "server.default_room_version", "server.registration",
             "server.second_factor_for", "server.directory_without_login",
             "server.access_token_seconds", "server.presence", "server.notices",
-            "server.encrypt_new_rooms",
+            "server.encrypt_new_rooms", "audit.keep_names_days", "audit.syslog_host",
+            "audit.syslog_port",
             "ldap.base", "ldap.filter", "ldap.name_attribute", "ldap.id_attribute",
         ]
         let sections = [

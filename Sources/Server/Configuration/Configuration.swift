@@ -16,6 +16,7 @@ package struct Configuration: Sendable, Equatable {
     package var passwords = Passwords()
     package var openIDProviders: [OpenIDProvider] = []
     package var ldap = LDAP()
+    package var audit = Audit()
     package var limits = Limits()
     package var rateLimits = RateLimits()
     package var calls = Calls()

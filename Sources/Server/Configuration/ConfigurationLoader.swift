@@ -248,6 +248,12 @@ struct ConfigurationLoader {
             configuration.openIDProviders[index].clientSecretFile =
                 configuration.openIDProviders[index].clientSecretFile.map(resolved)
         }
+        configuration.audit.syslogAuthorityFile = configuration.audit.syslogAuthorityFile.map(
+            resolved
+        )
+        configuration.audit.syslogIdentityFile = configuration.audit.syslogIdentityFile.map(
+            resolved
+        )
         configuration.ldap.authorityFile = configuration.ldap.authorityFile.map(resolved)
         configuration.ldap.bindPasswordFile = configuration.ldap.bindPasswordFile.map(resolved)
         for index in configuration.listen.indices {

@@ -8,7 +8,7 @@ package enum ConfigurationSchema {
     }
 
     package static let sections: [Section] = [
-        server, network, push, data, keys, partitions, cluster, storage, passwords, ldap,
+        server, network, push, data, keys, partitions, cluster, storage, passwords, ldap, audit,
         limits, rateLimits, calls, media, logging, metrics, admin,
     ]
 

@@ -31,6 +31,9 @@ package final class Gateway: Sendable {
     let limiter: RateLimiter
     let notices: Mutex<NoticeBook<NoticeLetter>>
     let alarms: Alarms
+    let failedLogins = Mutex(FailedLogins())
+    /// What sealed the last line of the record.
+    let sealingMonth = Mutex<MonthKeys?>(nil)
     let syncs: SyncWaiter
     let executor: RequestExecutor
     private let turns: TurnTaking
@@ -291,7 +294,10 @@ package final class Gateway: Sendable {
         case .answer(let answer):
             let person = call.authenticated.map { PersonExecutor(for: $0.session.userID, turns) }
             run(call.request.template, responder, for: caller, on: person) {
-                var response = HTTPResponse(json: try await answer(call).body)
+                let reply = try await AuditScope.asked(from: call.request.remoteAddress) {
+                    try await answer(call)
+                }
+                var response = HTTPResponse(json: reply.body)
                 response.mayBePacked = !endpoint.answersSecret
                 return response
             }
@@ -303,7 +309,9 @@ package final class Gateway: Sendable {
             }
         case .speak(let answer, _):
             run(call.request.template, responder, for: caller, saying: explain) {
-                try await answer(call)
+                try await AuditScope.asked(from: call.request.remoteAddress) {
+                    try await answer(call)
+                }
             }
         }
     }
@@ -359,9 +367,9 @@ package final class Gateway: Sendable {
     }
 
     /// Runs `body` on the request threads, where nobody waits for an answer.
-    func run(_ template: String, _ body: @escaping @Sendable () async throws -> Void) {
+    package func run(_ template: String, _ body: @escaping @Sendable () async throws -> Void) {
         Task(executorPreference: executor) { [self] in
-            do { try await body() } catch { report(error, template) }
+            do { try await AuditScope.recording(nil, body) } catch { report(error, template) }
         }
     }
 

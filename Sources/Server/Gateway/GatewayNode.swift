@@ -26,6 +26,8 @@ package struct GatewayNode: Sendable {
     package let milliseconds: @Sendable () -> UInt64
     /// Fresh random bytes.
     package let random: @Sendable (Int) -> [UInt8]
+    package let number: @Sendable () -> NodeID
+    package let key: @Sendable (UInt64) -> KeyLookup
     package let tokenKey: SecretKey
     package let pepper: SecretKey
 
@@ -39,6 +41,8 @@ package struct GatewayNode: Sendable {
         mintCommandID = { node.mintCommandID() }
         milliseconds = { node.agreedMilliseconds(at: wallMilliseconds()) }
         random = { node.random($0) }
+        number = { node.number }
+        key = { node.key($0) }
         tokenKey = node.serverSecret(.tokenMAC)
         pepper = node.serverSecret(.pepper)
     }

@@ -32,7 +32,7 @@ package enum ErrorCatalogue {
         return all.first { $0.code == code }
     }
 
-    package static let all: [Entry] = keys + node + log + disk + others + people
+    package static let all: [Entry] = [keys, node, log, disk, others, people, record].flatMap { $0 }
 
     private static let node: [Entry] = [
         Entry(

@@ -18,6 +18,7 @@ struct AdminCommands: Sendable {
     let cluster: ClusterLinks
     let picture: NodePicture
     let rings: ClusterRings
+    let audit: AuditKeeper
     let shipper: BackupShipper
     let drills: BackupDrills
     /// Nil where there is no directory.
@@ -47,6 +48,11 @@ struct AdminCommands: Sendable {
         case "media.list": return try listMedia(request)
         case "media.quarantine": return try quarantineMedia(request)
         case "media.purge": return try purgeMedia(request)
+        case "audit.list": return try listLines(request)
+        case "audit.show": return try showLine(request)
+        case "audit.export": return try exportLines(request)
+        case "audit.witness": return try witnessLines(request)
+        case "audit.status": return try reading { try audit.status() }
         case "keys.status": return try keysStatus()
         case "keys.rotate": return try rotate()
         case "keys.shred-room": return try shredRoom(request, progress)

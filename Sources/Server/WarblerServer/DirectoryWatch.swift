@@ -1,4 +1,3 @@
-import Dispatch
 import Logging
 import Observability
 import Providers
@@ -9,8 +8,7 @@ import Threads
 ///
 /// Every node asks the directory, so that any can say how things stand. The one that leads the control plane acts.
 ///
-/// `@unchecked Sendable`: `timer` is written once by `start`, before anybody else has this object, and what `everySecond`
-/// changes belongs to the queue.
+/// `@unchecked Sendable`: what `everySecond` changes belongs to the timer's queue.
 final class DirectoryWatch: @unchecked Sendable {
     /// The accounts that the directory opens. Both block.
     struct Accounts: Sendable {
@@ -24,8 +22,6 @@ final class DirectoryWatch: @unchecked Sendable {
         case suspicious(missing: Int, of: Int)
     }
 
-    /// A node that stops does not wait for a directory that hangs.
-    private static let stopSeconds = 2
     /// After a failure it is asked again sooner.
     private static let retrySeconds = 30
 
@@ -34,10 +30,8 @@ final class DirectoryWatch: @unchecked Sendable {
     private let pauseSeconds: Int
     private let leads: @Sendable () -> Bool
     private let logger: Logger
-    private let queue = DispatchQueue(label: "wbl-directory")
-    private let work = DispatchGroup()
+    private let timer = EverySecond("wbl-directory")
     private let found = Mutex<Trouble?>(nil)
-    private var timer: (any DispatchSourceTimer)?
     private var next: UInt64 = 0
     private var led = false
     private var told: Trouble?
@@ -57,22 +51,8 @@ final class DirectoryWatch: @unchecked Sendable {
         self.logger = logger
     }
 
-    func start() {
-        let timer = DispatchSource.makeTimerSource(queue: queue)
-        timer.schedule(deadline: .now(), repeating: 1)
-        timer.setEventHandler { [self] in
-            work.enter()
-            everySecond()
-            work.leave()
-        }
-        timer.resume()
-        self.timer = timer
-    }
-
-    func stop() {
-        timer?.cancel()
-        _ = work.wait(timeout: .now() + .seconds(Self.stopSeconds))
-    }
+    func start() { timer.start { [self] in everySecond() } }
+    func stop() { timer.stop() }
 
     /// As the directory was when this node asked it last; nil where all is well.
     var trouble: Trouble? { found.withLock { $0 } }

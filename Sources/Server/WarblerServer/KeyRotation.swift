@@ -1,6 +1,7 @@
 import AdminProtocol
 import Configuration
 import Encryption
+import Homeserver
 import KeyFiles
 import Logging
 import MultiRaft
@@ -86,7 +87,10 @@ final class KeyRotation: Sendable {
     func rotateIfDue(now: UInt64) {
         do {
             try turn.withLock { _ in
-                if now >= due { _ = try begin() }
+                guard now >= due else { return }
+                try DeferredActs(in: files.directory).add(AuditAct("keys.rotate", .begun))
+                _ = try begin()
+                try DeferredActs(in: files.directory).add(AuditAct("keys.rotate"))
             }
         } catch {
             let code = (error as? KeyError)?.code ?? .ringUnusable

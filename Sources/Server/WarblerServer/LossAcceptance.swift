@@ -1,5 +1,6 @@
 import AdminProtocol
 import Glibc
+import Homeserver
 import KeyValue
 import LogFiles
 import Logging
@@ -44,6 +45,7 @@ struct LossAcceptance {
                 ? one.keeping { words.contains("\(one.partition):\($0.first)-\($0.last)") } : nil
         }
         try checkIsAlone(recovery)
+        try DeferredActs(in: files.directory).add(offline: request, .begun)
         var accepted: [AdminValue] = []
         var movedRows: String?
         let log = files.logDatabase.options.path
@@ -65,6 +67,7 @@ struct LossAcceptance {
             logger.record(.warning, "the log was set aside", [.file: LogValue(movedLog)])
             try files.mark.keep(marks)
         } catch { throw AdminFailure(code: "E-DISK-IO", message: "\(error)") }
+        try DeferredActs(in: files.directory).add(offline: request)
         let left = list.words.filter { !words.contains($0) }
         return [
             "accepted": .array(accepted), "left": .array(left.map { .string($0) }),

@@ -37,7 +37,7 @@ final class Service: Sendable {
     private let health = Health()
     /// Also of a node that waits for the others: that is when people look.
     private let clusterView = Shared<ClusterView?>(nil)
-    private let directory = Shared<DirectoryWatch?>(nil)
+    private let commands = Shared<AdminCommands?>(nil)
     private let recovery = Shared<ClusterRecovery?>(nil)
     private let quorum = Shared<QuorumWatch?>(nil)
     private let keysErased = Shared<@Sendable () -> Void>({})
@@ -96,10 +96,12 @@ final class Service: Sendable {
             server: door.server,
             usesTLS: configuration.listen.contains(where: \.usesTLS)
         )
-        signals.onHangUp { reload.run() }
-        let commands = Shared<AdminCommands?>(nil)
-        let admin = try adminSocket(commands)
-        try serve(try openFiles(fatal), door, commands, admin, signals, fatal)
+        signals.onHangUp {
+            try? DeferredActs(in: directory).add(AuditAct("config.reload"))
+            reload.run()
+        }
+        let admin = try adminSocket()
+        try serve(try openFiles(fatal), door, admin, signals, fatal)
     }
 
     private func openFiles(
@@ -139,7 +141,6 @@ final class Service: Sendable {
     private func serve(
         _ files: NodeFiles,
         _ door: FrontDoor,
-        _ commands: Shared<AdminCommands?>,
         _ admin: AdminSocketServer,
         _ signals: Signals,
         _ fatal: @escaping @Sendable (any Error) -> Void
@@ -172,7 +173,6 @@ final class Service: Sendable {
         let source = SnapshotSource(node: node, directory: files.directory, keeper: keeper)
         let drills = BackupDrills(source, files, disk, logger)
         let directory = makeDirectoryWatch(gateway, upkeep)
-        self.directory.withLock { $0 = directory }
         let shipper = BackupShipper(
             source,
             partitions: { upkeep.partitions },
@@ -185,6 +185,8 @@ final class Service: Sendable {
         cluster.hearBackups { shipper.hear($0, from: $1) }
         BackupMetrics(source: source, shipper: shipper).register(with: metrics)
         keysErased.withLock { $0 = { shipper.noteErasure() } }
+        let audit = AuditKeeper(node, gateway, configuration, upkeep, logger)
+        cluster.recorder.withLock { $0 = gateway }
         commands.withLock {
             $0 = AdminCommands(
                 node: node,
@@ -208,12 +210,14 @@ final class Service: Sendable {
                     directory: directory
                 ),
                 rings: rings,
+                audit: audit,
                 shipper: shipper,
                 drills: drills,
                 directory: directory
             )
         }
         upkeep.start()
+        audit.start()
         keeper.start(gateway)
         shipper.start()
         directory?.start()
@@ -234,6 +238,7 @@ final class Service: Sendable {
             gateway.releaseLongPolls()
         }
         admin.stop()
+        audit.stop()
         directory?.stop()
         shipper.stop()
         drills.stop()
@@ -514,35 +519,15 @@ final class Service: Sendable {
         return rings
     }
 
-    /// Answers from the first moment on; what needs the partitions waits for them.
-    private func adminSocket(
-        _ commands: Shared<AdminCommands?>
-    ) throws -> AdminSocketServer {
-        let (health, view, recovery) = (self.health, clusterView, self.recovery)
-        let directory = self.directory
+    private var adminDoor: AdminDoor {
+        AdminDoor(health: health, view: clusterView, recovery: recovery, commands: commands)
+    }
+
+    private func adminSocket() throws -> AdminSocketServer {
         do {
             let socket = try AdminSocketServer(path: configuration.adminSocketPath) {
-                (request, progress) throws(AdminFailure) in
-                if let view = view.withLock({ $0 }), let answer = try view.answer(request) {
-                    guard request.command == "cluster.status", let members = answer.object,
-                        let directory = directory.withLock({ $0 })
-                    else { return answer }
-                    return .object(directory.line + members)
-                }
-                if request.command == "cluster.recover", let recovery = recovery.withLock({ $0 }) {
-                    return try recovery.run(request, progress)
-                }
-                if let ready = commands.withLock({ $0 }) {
-                    return try ready.run(request, progress)
-                }
-                guard request.command == "status" else {
-                    guard !health.reasons.contains(.noQuorum) else { throw Health.withoutQuorum }
-                    throw AdminFailure(
-                        code: "E-NODE-REPLAY",
-                        message: "the node is still starting: try again when it is ready"
-                    )
-                }
-                return health.report
+                [adminDoor] (request, progress) throws(AdminFailure) in
+                try adminDoor.answer(request, progress)
             }
             socket.start()
             return socket

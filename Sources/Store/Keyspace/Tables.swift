@@ -82,6 +82,12 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case mediaOfUser = 0x81
     case mediaTally = 0x82
     case blobLog = 0x83
+    // Audit partition
+    case auditLine = 0x90
+    case auditTree = 0x91
+    case auditCheckpoint = 0x92
+    case auditMonth = 0x93
+    case auditMemo = 0x94
 }
 
 /// Builds keys of the `state` database.

@@ -18,7 +18,7 @@ struct Warbler: ParsableCommand {
             """,
         subcommands: [
             UserCommands.self, ReportCommands.self, MediaCommands.self, DirectoryCommands.self,
-            StatusCommand.self,
+            AuditCommands.self, StatusCommand.self,
             ClusterCommands.self,
             BackupCommands.self, SnapshotCommands.self, KeysCommands.self,
             LogCommands.self, RebuildCommand.self, ExplainCommand.self, ConfigCommands.self,

@@ -26,7 +26,9 @@ package struct Confirmed: CommandPayload {
         userID = try reader.string()
         passwordVersion = try reader.varint()
         var ahead = reader
-        guard try ahead.u8() != Self.kind else { throw .invalid("confirmed twice") }
+        guard ![Self.kind, Audited.kind].contains(try ahead.u8()) else {
+            throw .invalid("confirmed twice")
+        }
         action = try Command.Action(from: &reader)
     }
 

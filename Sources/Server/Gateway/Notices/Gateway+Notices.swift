@@ -50,7 +50,7 @@ extension Gateway {
 
     private func sendNotices() {
         while let entry = notices.withLock({ $0.next() }) {
-            Task(executorPreference: executor) { [self] in
+            run("notice") { [self] in
                 do {
                     try await deliver(entry.letter, count: entry.count)
                 } catch {

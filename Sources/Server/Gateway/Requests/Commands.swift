@@ -31,6 +31,7 @@ extension Gateway {
         in partition: PartitionID
     ) async throws(MatrixError) -> CommandAnswer {
         try command.action.checkSize()
+        let command = try await audited(command, in: partition)
         return try await untilAnswered { [node] in node.submit(command, partition, $0) }
     }
 

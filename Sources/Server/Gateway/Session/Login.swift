@@ -15,8 +15,14 @@ extension Endpoint {
         let type = try body.needText("type")
         let (user, tokens) =
             switch type {
-            case "m.login.password": try await passwordLogin(call, body, device)
-            case "m.login.token": try await tokenLogin(call, try body.needText("token"), device)
+            case "m.login.password":
+                try await call.countingFailure(of: try body.loginName()) {
+                    try await passwordLogin(call, body, device)
+                }
+            case "m.login.token":
+                try await call.countingFailure(of: "") {
+                    try await tokenLogin(call, try body.needText("token"), device)
+                }
             default: throw MatrixError(.unknown, "Unknown login type", status: 400)
             }
         var answer: JSONValue = [

@@ -1,6 +1,7 @@
 import Configuration
 import Dispatch
 import Encryption
+import Gateway
 import Glibc
 import Homeserver
 import Keyspace
@@ -69,6 +70,8 @@ final class ClusterLinks: Sendable {
     /// What rows say of the nodes is taken over one after another.
     private let queue = DispatchQueue(label: "wbl-cluster")
     private let ownRow = OwnRow()
+    /// Writes who joins into the record, once the node serves.
+    let recorder = Shared<Gateway?>(nil)
 
     init(_ files: NodeFiles, _ configuration: Configuration, _ logger: Logger) throws {
         directory = files.directory
@@ -476,12 +479,11 @@ final class ClusterLinks: Sendable {
             key: machine.bytes,
             address: address.description
         )
-        let command = Command(
-            id: node.mintCommandID(),
-            answerLifetime: Command.mintedLifetime,
-            action: .admitNode(admission)
-        )
-        node.submit(command, to: .control) { [self] outcome in
+        guard let recorder = recorder.withLock({ $0 }) else {
+            return reply(.notYet("the node is still starting"))
+        }
+        let act = AuditAct("cluster.join", address: address.description)
+        recorder.submit(.admitNode(admission), as: act) { [self] outcome in
             switch outcome {
             case .answered(.text(let number), _):
                 node.readBarrier([.control]) { [self] trouble in

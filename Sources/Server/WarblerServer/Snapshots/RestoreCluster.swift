@@ -208,6 +208,8 @@ struct RestoreCluster {
             try removeFile(note)
             throw error
         }
+        let request = AdminRequest(command: "backup.restore", arguments: ["to": .string(utc(end))])
+        try DeferredActs(in: directory).add(offline: request)
         try removeFile(note)
         try NodeFiles.syncFolder(of: note)
         if let trouble = reader.trouble {

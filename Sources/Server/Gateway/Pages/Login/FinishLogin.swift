@@ -11,6 +11,7 @@ extension Call {
     /// Gives the client what it came for. The browser stays logged in.
     func finish(_ login: PageLogin) async throws -> HTTPResponse {
         guard let person = login.person else { throw PageProblem.stale }
+        try await recordLogin(of: person)
         var response: HTTPResponse
         switch login.purpose {
         case .client(let name, let request):

@@ -98,9 +98,14 @@ extension Call {
         }
         do {
             switch try await step(of: &login) {
-            case .person: try await prove(&login, by: fields)
+            case .person:
+                try await countingFailure(of: fields["user"] ?? "") {
+                    try await prove(&login, by: fields)
+                }
             case .secondFactor(let account, let factors):
-                try await proveMore(&login, account, factors, by: fields)
+                try await countingFailure(of: account.userID) {
+                    try await proveMore(&login, account, factors, by: fields)
+                }
             case .setUp(let account):
                 return try await setUpAuthenticator(of: account, by: fields, during: login)
             case .question:

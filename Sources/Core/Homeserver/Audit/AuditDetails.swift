@@ -1,0 +1,171 @@
+package import AuditLog
+import Primitives
+import Projections
+
+// What lines say of commands: all in one place, for whoever asks what the record holds.
+
+extension Command.Action {
+    /// What it is in the record where no administrator does it; nil for what is not recorded then.
+    package var ownAct: AuditAct? {
+        func login(_ device: AddDevice, by method: String) -> AuditAct {
+            AuditAct(
+                "login",
+                actor: device.userID,
+                device: device.deviceID,
+                details: [AuditDetail("method", method)]
+            )
+        }
+        switch self {
+        case .confirmed(let command): return command.action.ownAct
+        case .addDevice(let device): return login(device, by: "password")
+        case .spendCode(let command): return login(command.device, by: "oauth")
+        case .spendLoginToken(let command): return command.device.map { login($0, by: "token") }
+        case .changeFactors(let command):
+            if let device = command.device { return login(device, by: "app password") }
+            guard command.changes.contains(where: { $0.words != nil }) else { return nil }
+            return AuditAct("account.factors", actor: command.userID)
+        case .createAccount(let command):
+            let device = command.device?.deviceID
+            return AuditAct("account.register", actor: command.userID, device: device)
+        case .createForeignAccount(let command):
+            let provider = AuditDetail("provider", command.identity.provider)
+            return AuditAct("account.register", actor: command.userID, details: [provider])
+        case .changePassword(let command):
+            return command.isRenewal ? nil : AuditAct("account.password", actor: command.userID)
+        case .removeDevices(let command):
+            let devices = command.deviceIDs.isEmpty ? ["all"] : command.deviceIDs.prefix(64)
+            return AuditAct("logout", actor: command.userID, device: devices.joined(separator: " "))
+        case .deactivateAccount(let command):
+            return AuditAct("account.close", actor: command.userID)
+        case .lockAccount(let command):
+            return AuditAct(command.isLocked ? "ldap.lock" : "ldap.unlock", subject: command.userID)
+        case .destroyKeys: return AuditAct("keys.destroy")
+        default: return nil
+        }
+    }
+}
+
+extension FactorChange {
+    /// Nil where the factors are the same afterwards.
+    fileprivate var words: String? {
+        switch self {
+        case .setAuthenticator: "authenticator set"
+        case .removeAuthenticator: "authenticator removed"
+        case .addPasskey: "passkey added"
+        case .removePasskey: "passkey removed"
+        case .setRecoveryCodes: "recovery codes set"
+        case .useRecoveryCode: "recovery code used"
+        case .addAppPassword: "app password added"
+        case .removeAppPassword: "app password removed"
+        case .link(let identity): "linked at \(identity.provider)"
+        case .unlink(let identity): "unlinked at \(identity.provider)"
+        case .clear: "all factors removed"
+        case .useAuthenticator, .usePasskey, .useAppPassword, .approve: nil
+        }
+    }
+}
+
+extension Confirmed {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        try action.payload.auditDetails(in: decider)
+    }
+}
+
+extension ChangeFactors {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        let words = changes.compactMap(\.words)
+        return words.isEmpty ? [] : [AuditDetail("change", words.joined(separator: ", "))]
+    }
+}
+
+extension CreateAccount {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        AuditDetail.change(from: "no account", to: "open")
+    }
+}
+
+extension ChangePassword {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        let change = passwordHash.isEmpty ? "password removed" : "password set"
+        return [AuditDetail("change", change + (logsOutOthers ? ", devices logged out" : ""))]
+    }
+}
+
+extension SetProfile {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        [AuditDetail("change", "profile set")]
+    }
+}
+
+extension LockAccount {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        let before = try decider.rows.account(userID)?.locks ?? []
+        let isOpen = !isLocked && before.subtracting(reason).isEmpty
+        return AuditDetail.change(
+            from: before.isEmpty ? "open" : "locked",
+            to: isOpen ? "open" : "locked"
+        )
+    }
+}
+
+extension DeactivateAccount {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        let wasClosed = try decider.rows.account(userID)?.isDeactivated == true
+        return AuditDetail.change(
+            from: wasClosed ? "closed" : "open",
+            to: erase ? "erased" : "closed"
+        )
+    }
+}
+
+extension DestroyKeys {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        [AuditDetail("keys_destroyed", String(keyIDs.count))]
+    }
+}
+
+extension RemoveMedia {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        [AuditDetail("files_removed", String(mediaIDs.count))]
+    }
+}
+
+extension QuarantineMedia {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        [AuditDetail("after", isQuarantined ? "quarantined" : "released")]
+    }
+}
+
+extension CloseReport {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        AuditDetail.change(from: "open", to: "closed")
+    }
+}
+
+extension SetJoinToken {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        [AuditDetail("change", token == nil ? "token revoked" : "token made")]
+    }
+}
+
+extension SetBackupPlan {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        let was = try decider.rows.backupPlans().contains { $0.target == target }
+        return AuditDetail.change(from: was ? "on" : "off", to: plan == nil ? "off" : "on")
+    }
+}
+
+extension ChangeNode {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        let before = try decider.rows.node(node).map { "\($0.standing)" }
+        let after: NodeStanding =
+            switch change {
+            case .join: .member
+            case .drain: .draining
+            case .remove: .removed
+            case .ringsDestroyed: .erased
+            }
+        return [AuditDetail("of_node", "\(node)")]
+            + AuditDetail.change(from: before ?? "none", to: "\(after)")
+    }
+}

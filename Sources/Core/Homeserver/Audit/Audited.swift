@@ -1,0 +1,74 @@
+import MatrixModel
+package import Primitives
+
+/// A command with its line: the two are one entry of the log, or neither is. Where the command changes nothing, there
+/// is no line.
+package struct Audited: CommandPayload {
+    package var draft: LineDraft
+    package var action: Command.Action
+
+    package init(_ action: Command.Action, _ draft: LineDraft) {
+        self.action = action
+        self.draft = draft
+    }
+
+    package static var kind: UInt8 { 120 }
+
+    package func encode(into writer: inout ByteWriter) {
+        draft.encode(into: &writer)
+        Command.write(action.payload, into: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        draft = try LineDraft(from: &reader)
+        var ahead = reader
+        guard try ahead.u8() != Self.kind else { throw .invalid("audited twice") }
+        action = try Command.Action(from: &reader)
+    }
+
+    package var scopes: [String] { action.payload.scopes }
+    package var largestContent: Int { action.largestContent }
+
+    /// `Decider` takes the command out, which is remembered, urgent and relieving as it is without a line.
+    package func decide<Store, Keys>(
+        in decider: inout Decider<Store, Keys>,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        .rejected(.invalidParam("A line stands around a whole command"))
+    }
+}
+
+/// Lines of what is no command. For the audit partition.
+package struct NoteActs: CommandPayload {
+    package var drafts: [LineDraft]
+    package init(_ drafts: [LineDraft]) { self.drafts = drafts }
+
+    package static var kind: UInt8 { 121 }
+    /// The disk's reserve is for these: whoever makes room has to say so first.
+    package static var isUrgent: Bool { true }
+    package var scopes: [String] { [] }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.varint(drafts.count)
+        for draft in drafts { draft.encode(into: &writer) }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        drafts = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
+            try LineDraft(from: &reader)
+        }
+    }
+
+    package func decide<Store, Keys>(
+        in decider: inout Decider<Store, Keys>,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        // Whoever was in the wrong uses up none of it.
+        if decider.space == .critical, drafts.allSatisfy({ $0.act.outcome == .refused }) {
+            return .rejected(.storageFull)
+        }
+        guard drafts.allSatisfy({ decider.canSeal($0) }) else { return .parked }
+        let lines = drafts.map { AuditLineAdded(decider.line($0, at: context.wallMilliseconds)) }
+        return .append(lines.map { .auditLineAdded($0) }, .done)
+    }
+}

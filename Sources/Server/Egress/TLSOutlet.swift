@@ -1,0 +1,64 @@
+import Glibc
+import NIOCore
+import NIOPosix
+import NIOSSL
+
+/// A connection over TLS to a machine that the operator named, on which only this side speaks. Its calls block.
+package final class TLSOutlet: Sendable {
+    package struct Settings: Sendable {
+        package let host: String
+        package let port: Int
+        /// PEM; nil for whom the machine trusts.
+        package var authorityFile: String?
+        /// PEM: this side's certificate and key, for who asks.
+        package var identityFile: String?
+
+        package init(host: String, port: Int) {
+            self.host = host
+            self.port = port
+        }
+    }
+
+    /// What the other machine has not taken by then ends the connection.
+    package static let patienceSeconds = 20
+
+    private let channel: any Channel
+
+    package init(_ settings: Settings) throws {
+        var tls = TLSConfiguration.makeClientConfiguration()
+        tls.minimumTLSVersion = .tlsv12
+        if let file = settings.authorityFile { tls.trustRoots = .file(file) }
+        if let file = settings.identityFile {
+            tls.certificateChain = try NIOSSLCertificate.fromPEMFile(file).map { .certificate($0) }
+            tls.privateKey = .privateKey(try NIOSSLPrivateKey(file: file, format: .pem))
+        }
+        let context = try NIOSSLContext(configuration: tls)
+        let name = EgressAddress(settings.host) == nil ? settings.host : nil
+        channel = try ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+            .channelOption(
+                .tcpOption(.init(rawValue: TCP_USER_TIMEOUT)),
+                value: Int32(Self.patienceSeconds * 1_000)
+            )
+            .channelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    try channel.pipeline.syncOperations.addHandler(
+                        NIOSSLClientHandler(context: context, serverHostname: name)
+                    )
+                }
+            }
+            .connect(host: settings.host, port: settings.port).wait()
+    }
+
+    deinit { channel.close(promise: nil) }
+
+    /// Returns when the kernel has it. Throws once the connection has ended, also where there is nothing to send.
+    package func send(_ bytes: [UInt8]) throws {
+        guard channel.isActive else { throw ChannelError.ioOnClosedChannel }
+        guard !bytes.isEmpty else { return }
+        let deadline = channel.eventLoop.scheduleTask(in: .seconds(Int64(Self.patienceSeconds))) {
+            [channel] in channel.close(promise: nil)
+        }
+        defer { deadline.cancel() }
+        try channel.writeAndFlush(ByteBuffer(bytes: bytes)).wait()
+    }
+}

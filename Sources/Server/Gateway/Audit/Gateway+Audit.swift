@@ -1,0 +1,129 @@
+import AuditLog
+import HTTPService
+package import Homeserver
+import Identity
+package import MatrixModel
+import Primitives
+import Reading
+import Synchronization
+
+/// Writes the record: no line, no act.
+extension Gateway {
+    /// Lines of what is no command, in one entry.
+    package func record(_ acts: [AuditAct]) async throws(MatrixError) {
+        var drafts: [LineDraft] = []
+        for act in acts { drafts.append(try await draft(of: act)) }
+        _ = try await perform(.noteActs(NoteActs(drafts)), in: .audit)
+    }
+
+    package func record(_ act: AuditAct) async throws(MatrixError) { try await record([act]) }
+
+    /// A command with its line, where it is to have one.
+    func audited(_ command: Command, in partition: PartitionID) async throws(MatrixError) -> Command
+    {
+        guard partition != .audit, let act = act(of: command.action) else { return command }
+        var command = command
+        command.action = .audited(Audited(command.action, try await draft(of: act)))
+        return command
+    }
+
+    private func act(of action: Command.Action) -> AuditAct? {
+        var own = action.ownAct
+        if var act = AuditScope.act {
+            act.subject = own?.subject ?? own?.actor ?? act.subject
+            return act
+        }
+        guard let actor = own?.actor else { return own }
+        guard !UserID(trusted: actor).isSpeaker else { return nil }
+        own?.address = AuditScope.address?.description
+        return own
+    }
+
+    package func draft(of act: AuditAct) async throws(MatrixError) -> LineDraft {
+        var act = act
+        act.details.insert(AuditDetail("node", "\(node.number())"), at: 0)
+        do {
+            return LineDraft(
+                act,
+                month: try await monthKeys(),
+                actorKey: try await keyID(of: act.actor),
+                subjectKey: try await keyID(of: act.subject)
+            )
+        } catch { throw explanation(of: error, "audit") }
+    }
+
+    private func keyID(of name: String?) async throws -> UInt64 {
+        guard let name, UserID(name) != nil else { return 0 }
+        if let known = try reading.keyID(of: name) { return known }
+        return try await account(name)?.keyID ?? 0
+    }
+
+    private func monthKeys() async throws -> MonthKeys {
+        let month = MonthKeys.month(at: time)
+        func fits(_ keys: MonthKeys) -> Bool { keys.month == month && keys.areAlive(node.key) }
+        if let known = sealingMonth.withLock({ $0 }), fits(known) { return known }
+        _ = try await perform(.beginMonth(BeginMonth(month)), in: .audit)
+        guard let keys = try await reading.monthKeys(month), fits(keys) else {
+            throw MatrixError.unavailable("the record has no keys for this month yet")
+        }
+        sealingMonth.withLock { $0 = keys }
+        return keys
+    }
+
+    /// Hands over the failed logins of minutes that are over; of all, where the node is about to stop.
+    package func reportFailedLogins(all: Bool = false) async throws(MatrixError) {
+        let now = time
+        let counted = failedLogins.withLock { $0.take(at: all ? .max : now) }
+        guard !counted.isEmpty else { return }
+        do throws(MatrixError) {
+            var tallies: [CountFailures.Tally] = []
+            for (source, count) in counted {
+                let act = AuditAct("login", .failed, address: source.network, subject: source.user)
+                tallies.append(
+                    .init(time: source.time, count: count, draft: try await draft(of: act))
+                )
+            }
+            _ = try await perform(.countFailures(CountFailures(tallies)), in: .audit)
+        } catch {
+            failedLogins.withLock { for (source, count) in counted { $0.add(count, source) } }
+            throw error
+        }
+    }
+}
+
+extension Call {
+    /// Counts it for the record where `proof` is refused.
+    /// - Parameter name: as it was typed. It is left out where nobody has it: it may be a password.
+    func countingFailure<Value>(
+        of name: String,
+        _ proof: () async throws -> Value
+    ) async throws -> Value {
+        do {
+            return try await proof()
+        } catch let refusal as MatrixError where [401, 403, 429].contains(refusal.status) {
+            var user = localUser(name)
+            if let typed = user, (try? gateway.reading.keyID(of: typed)) == nil { user = nil }
+            let source = FailedLogins.Source(
+                time: time / CountFailures.minute * CountFailures.minute,
+                user: user,
+                network: request.remoteAddress.site.description
+            )
+            gateway.failedLogins.withLock { $0.add(1, source) }
+            throw refusal
+        }
+    }
+
+    /// Somebody is in on the pages, unless this browser knew them already.
+    func recordLogin(of person: ProvenPerson) async throws(MatrixError) {
+        let known = browser.person
+        guard known?.userID != person.userID || known?.provenAt != person.provenAt else { return }
+        let details = [
+            AuditDetail("method", "page"),
+            AuditDetail("second_factor", String(person.hasSecondFactor)),
+        ]
+        let address = request.remoteAddress.description
+        try await gateway.record(
+            AuditAct("login", actor: person.userID, address: address, details: details)
+        )
+    }
+}

@@ -1,0 +1,90 @@
+import AdminProtocol
+import AuditLog
+import Gateway
+import Homeserver
+import MatrixModel
+
+extension AuditAct {
+    /// Arguments that say nothing of anybody. What is in none of these lists is not recorded.
+    private static let plain = [
+        "admin", "erase", "force", "release", "keep_sessions", "provider", "role", "listener",
+        "line", "from", "names", "to", "words",
+    ]
+    /// What a command is about: the first that it has.
+    private static let subjects = ["name", "room_id", "uri", "id", "who", "target", "file"]
+    private static let personal = ["subject", "address", "addresses", "networks"]
+
+    /// What a command of `warbler` is in the record.
+    init(_ request: AdminRequest, on server: String, role: String, approver: String? = nil) {
+        func said(_ name: String) -> String? {
+            guard let value = request.arguments[name], value != .null, value != false else {
+                return nil
+            }
+            return value.string ?? value.json()
+        }
+        self.init(request.command, role: role, approver: approver)
+        switch request.caller {
+        case .machine(let user): actor = "unix:\(user)"
+        case .person(let user, let from): (actor, address) = (user, from)
+        case nil: break
+        }
+        details = Self.plain.compactMap { name in
+            said(name).map { AuditDetail("with_\(name)", $0) }
+        }
+        personal = Self.personal.compactMap { name in
+            said(name).map { AuditDetail("with_\(name)", $0) }
+        }
+        guard let kind = Self.subjects.first(where: { said($0) != nil }), let about = said(kind)
+        else { return }
+        switch kind {
+        case "name" where action.hasPrefix("cluster."): details.append(AuditDetail("name", about))
+        case "name", "who":
+            subject = UserID(about)?.raw ?? "@\(about.prefix(255).lowercased()):\(server)"
+        // Behind a comma, rclone takes passwords.
+        case "target": subject = String(about.prefix(512).prefix { $0 != "," })
+        default: subject = String(about.prefix(512))
+        }
+    }
+
+    /// Whether all that it does is commands, each of which is one entry with its line.
+    fileprivate var isAllCommands: Bool {
+        let nouns: [Substring] = ["user", "role", "approval", "access", "report", "media"]
+        return nouns.contains(action.prefix { $0 != "." }) && action != "user.invite"
+    }
+}
+
+extension AdminCommands {
+    /// Does an act, or nothing where its line cannot be written. What is more than commands has a line before it, and
+    /// one with its outcome.
+    func recording(
+        _ act: AuditAct,
+        onlyReads: Bool,
+        _ body: () throws(AdminFailure) -> AdminValue
+    ) throws(AdminFailure) -> AdminValue {
+        let isAnnounced = onlyReads || !act.isAllCommands
+        if isAnnounced { try record(act.with(.begun)) }
+        let result = AuditScope.recording(act) { Result(catching: body) }
+        switch result {
+        case .success: if isAnnounced { recordOutcome(act) }
+        case .failure(let failure):
+            let failed = act.with(.failed, [AuditDetail("code", failure.code)])
+            if isAnnounced { recordOutcome(failed) } else { recordAttempt(failed) }
+        }
+        return try result.get()
+    }
+
+    func recordRefusal(of act: AuditAct) { recordAttempt(act.with(.refused)) }
+
+    private func record(_ act: AuditAct) throws(AdminFailure) {
+        try waiting { [gateway] in try await gateway.record(act) }
+    }
+
+    /// Nothing came of it, with or without a line: nobody waits once more for a majority.
+    private func recordAttempt(_ act: AuditAct) {
+        if !picture.health.reasons.contains(.noQuorum) { try? record(act) }
+    }
+
+    private func recordOutcome(_ act: AuditAct) {
+        do { try record(act) } catch { try? DeferredActs(in: files.directory).add(act) }
+    }
+}
