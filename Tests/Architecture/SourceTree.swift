@@ -32,6 +32,20 @@ enum SourceTree {
             .map { "\(folder)/\($0)" }
     }
 
+    /// What the first group of a pattern finds.
+    static func words(_ pattern: String, in files: [String]) throws -> Set<String> {
+        let expression = try NSRegularExpression(pattern: pattern)
+        var found: Set<String> = []
+        for file in files {
+            let source = try read(file)
+            let whole = NSRange(source.startIndex..., in: source)
+            for match in expression.matches(in: source, range: whole) {
+                found.insert(String(source[Range(match.range(at: 1), in: source)!]))
+            }
+        }
+        return found
+    }
+
     static func read(_ file: String) throws -> String {
         try String(contentsOf: sources.appendingPathComponent(file), encoding: .utf8)
     }

@@ -191,6 +191,7 @@ extension Change {
         switch self {
         case .keysDestroyed, .tokensVoided, .deactivated, .locked, .media, .user(_, .memberships):
             true
+        case .role, .founder: true
         default: false
         }
     }
@@ -322,7 +323,7 @@ extension ChangeFeed {
                 guard let id = subscriptionIDs[userID] else { break }
                 ring(subscription: id, &woken)
             case .messagesDropped(let count): messagesDropped += count
-            case .outbox, .keyBlock, .keysDestroyed, .media: break
+            case .outbox, .keyBlock, .keysDestroyed, .media, .role, .founder: break
             }
         }
 

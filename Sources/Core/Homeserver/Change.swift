@@ -14,6 +14,9 @@ package enum Change: Sendable, Hashable {
     case messagesDropped(Int)
     /// Tokens that these devices had are void: they logged out, or in anew.
     case tokensVoided(userID: String, deviceIDs: [String])
+    case role(userID: String, given: Role)
+    /// An account was made with `--admin`.
+    case founder(userID: String)
     case deactivated(userID: String)
     /// It is locked for another reason than before, or open again.
     case locked(userID: String)

@@ -47,6 +47,8 @@ package struct Command: Hashable, Sendable {
         case spendCode(SpendCode)
         case changeFactors(ChangeFactors)
         case lockAccount(LockAccount)
+        case setRole(SetRole)
+        case advanceErasure(AdvanceErasure)
         case setForeignAccount(SetForeignAccount)
         case createForeignAccount(CreateForeignAccount)
         case endPageSessions(EndPageSessions)
@@ -121,6 +123,8 @@ extension Command.Action {
         case .spendCode(let command): command
         case .changeFactors(let command): command
         case .lockAccount(let command): command
+        case .setRole(let command): command
+        case .advanceErasure(let command): command
         case .setForeignAccount(let command): command
         case .createForeignAccount(let command): command
         case .endPageSessions(let command): command
@@ -190,6 +194,8 @@ extension Command.Action {
         case SpendCode.kind: self = .spendCode(try .read(version, from: &reader))
         case ChangeFactors.kind: self = .changeFactors(try .read(version, from: &reader))
         case LockAccount.kind: self = .lockAccount(try .read(version, from: &reader))
+        case SetRole.kind: self = .setRole(try .read(version, from: &reader))
+        case AdvanceErasure.kind: self = .advanceErasure(try .read(version, from: &reader))
         case SetForeignAccount.kind:
             self = .setForeignAccount(try .read(version, from: &reader))
         case CreateForeignAccount.kind:

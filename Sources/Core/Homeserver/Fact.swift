@@ -30,6 +30,8 @@ package enum Fact: Sendable, Hashable {
     case codesSpent(CodesSpent)
     case factorsSet(FactorsSet)
     case accountLocked(AccountLocked)
+    case roleSet(RoleSet)
+    case erasureSet(ErasureSet)
     case foreignAccountSet(ForeignAccountSet)
     case deviceKeysUploaded(DeviceKeysUploaded)
     case keysClaimed(KeysClaimed)
@@ -107,6 +109,8 @@ package enum Fact: Sendable, Hashable {
         case .codesSpent(let fact): fact
         case .factorsSet(let fact): fact
         case .accountLocked(let fact): fact
+        case .roleSet(let fact): fact
+        case .erasureSet(let fact): fact
         case .foreignAccountSet(let fact): fact
         case .deviceKeysUploaded(let fact): fact
         case .keysClaimed(let fact): fact
@@ -189,6 +193,8 @@ package enum Fact: Sendable, Hashable {
         case CodesSpent.kind: self = .codesSpent(try read(version, &reader))
         case FactorsSet.kind: self = .factorsSet(try read(version, &reader))
         case AccountLocked.kind: self = .accountLocked(try read(version, &reader))
+        case RoleSet.kind: self = .roleSet(try read(version, &reader))
+        case ErasureSet.kind: self = .erasureSet(try read(version, &reader))
         case ForeignAccountSet.kind: self = .foreignAccountSet(try read(version, &reader))
         case DeviceKeysUploaded.kind: self = .deviceKeysUploaded(try read(version, &reader))
         case KeysClaimed.kind: self = .keysClaimed(try read(version, &reader))

@@ -13,6 +13,7 @@ extension Configuration {
         package var nameAttribute = "uid"
         package var displayNameAttribute = "cn"
         package var idAttribute = "entryUUID"
+        package var roles: [String] = []
         package var title = "LDAP"
         package var checkSeconds = 240
     }
@@ -93,6 +94,12 @@ extension ConfigurationSchema {
                     + "Directory: objectGUID.",
                 check: checkAttribute
             ),
+            .texts(
+                "ldap.roles",
+                \.ldap.roles,
+                "ROLE=FILTER, such as \"support=(memberOf=cn=helpdesk,ou=groups,dc=example,dc=org)\". The first\n"
+                    + "that somebody passes gives them the role at their login, until they pass no more. Never owner."
+            ),
             .text(
                 "ldap.title",
                 \.ldap.title,
@@ -161,6 +168,12 @@ extension Configuration.LDAP {
             problems.append(
                 ("without_tls", "`ldap.without_tls` is for ldap://127.0.0.1 and ldap://[::1] only")
             )
+        }
+        for text in roles {
+            let filter = Configuration.GroupRole(text)?.group ?? ""
+            if !filter.hasPrefix("(") || !filter.hasSuffix(")") {
+                problems.append(("roles", Configuration.GroupRole.problem(text, form: "(FILTER)")))
+            }
         }
         if base == nil {
             problems.append(("addresses", "`ldap.addresses` needs `base`: where people are"))

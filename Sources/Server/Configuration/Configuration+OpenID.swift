@@ -10,6 +10,7 @@ extension Configuration {
         package var clientSecret: Secret?
         package var clientSecretFile: String?
         package var secondFactors: [String] = []
+        package var roles: [String] = []
         package var inside = false
         package var newAccounts = true
         package var logoutEndsChats = false
@@ -68,6 +69,12 @@ extension ConfigurationSchema {
                 "What the provider says in `acr` or `amr` of who showed a second factor there, such as [mfa]: it\n"
                     + "counts here, too. [\"*\"] if it wants one of everybody. Else this server asks for its own."
             ),
+            .texts(
+                "roles",
+                \.roles,
+                "ROLE=GROUP, such as [support=helpdesk]. The first whose group the claim `groups` names gives the\n"
+                    + "role, for a day from each login by this provider. Never owner."
+            ),
             .flag(
                 "inside",
                 \.inside,
@@ -123,6 +130,9 @@ extension ConfigurationLoader {
             ]
             for (key, value) in needed where value.isEmpty {
                 complain(place, "an entry of `\(name)` needs `\(key)`")
+            }
+            for text in provider.roles where Configuration.GroupRole(text) == nil {
+                complain(place, Configuration.GroupRole.problem(text, form: "GROUP"))
             }
             if providers[..<index].contains(where: { $0.id == provider.id }), !provider.id.isEmpty {
                 complain(place, "two entries of `\(name)` have the id `\(provider.id)`")

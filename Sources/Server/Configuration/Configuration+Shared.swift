@@ -8,7 +8,7 @@ extension Configuration {
             "server.access_token_seconds", "server.presence", "server.notices",
             "server.encrypt_new_rooms", "audit.keep_names_days", "audit.syslog_host",
             "audit.syslog_port",
-            "ldap.base", "ldap.filter", "ldap.name_attribute", "ldap.id_attribute",
+            "ldap.base", "ldap.filter", "ldap.name_attribute", "ldap.id_attribute", "ldap.roles",
         ]
         let sections = [
             "passwords.", "limits.", "rate_limits.", "calls.", "media.", "push.",

@@ -99,8 +99,9 @@ package enum ConfigurationSchema {
             .choice(
                 "server.second_factor_for",
                 \.server.secondFactorFor,
-                "Who needs a second factor beside the password: nobody, administrators, or everybody. Who has none\n"
-                    + "sets it up at the next login; `warbler user list --without-second-factor` names them. It needs\n"
+                "Who needs a second factor beside the password: nobody, administrators (every role but person\n"
+                    + "and bot), or everybody. Who has none sets it up at the next login;\n"
+                    + "`warbler user list --without-second-factor` names them. It needs\n"
                     + "the login page, and so `public_base_url`."
             ),
             .choice(

@@ -1,19 +1,34 @@
+import Homeserver
+
 extension Endpoint {
     /// Every endpoint; `Specs/Matrix/Coverage.md` is written from them. A path that is not here is
     /// answered 404 M_UNRECOGNIZED, another method on one of these paths 405.
-    static let all: [Endpoint] =
-        discovery + sessions + oauth + pages + accounts + profiles + rooms + timelines + directory
-        + reading
-        + userData + pushRules + deviceKeys + keyBackups + media
+    static let all: [Endpoint] = byAction.flatMap(\.endpoints)
+
+    /// What is served: no endpoint without its action.
+    static let byAction: [(action: AccessAction, endpoints: [Endpoint])] = [
+        (.discover, discovery), (.login, entrances), (.login, oauth), (.login, pages),
+        (.chat, services), (.chat, sessions), (.chat, accounts), (.chat, profiles), (.chat, rooms),
+        (.chat, timelines), (.chat, directory), (.chat, reading), (.chat, userData),
+        (.chat, pushRules), (.chat, deviceKeys), (.chat, keyBackups), (.chat, media),
+    ]
 
     private static let discovery: [Endpoint] = [
-        versions, wellKnown, capabilities, turnServer, thirdPartyIDs, thirdPartyProtocols,
+        versions, wellKnown, getAlias, getListing, publicRooms, getProfile, getProfileField,
+    ]
+
+    private static let entrances: [Endpoint] = [
+        loginFlows, login, refresh, getOpenIDUser, register, registerAvailable,
+        registrationTokenValidity,
+    ]
+
+    private static let services: [Endpoint] = [
+        capabilities, turnServer, thirdPartyIDs, thirdPartyProtocols,
         thirdPartyRooms, thirdPartyPeople,
     ]
 
     private static let sessions: [Endpoint] = [
-        loginFlows, login, loginToken, refresh, logout, logoutAll, whoAmI, requestOpenIDToken,
-        getOpenIDUser,
+        loginToken, logout, logoutAll, whoAmI, requestOpenIDToken,
     ]
 
     private static let oauth: [Endpoint] = [
@@ -27,12 +42,12 @@ extension Endpoint {
     ]
 
     private static let accounts: [Endpoint] = [
-        register, registerAvailable, registrationTokenValidity, changePassword, deactivate,
+        changePassword, deactivate,
         devices, getDevice, renameDevice, deleteDevice, deleteDevices,
     ]
 
     private static let profiles: [Endpoint] = [
-        getProfile, getProfileField, setDisplayName, setAvatar, setProfileField, deleteProfileField,
+        setDisplayName, setAvatar, setProfileField, deleteProfileField,
         getPresence, setPresence,
     ]
 
@@ -49,7 +64,7 @@ extension Endpoint {
     ]
 
     private static let directory: [Endpoint] = [
-        getAlias, setAlias, deleteAlias, roomAliases, getListing, setListing, publicRooms,
+        setAlias, deleteAlias, roomAliases, setListing,
         searchPublicRooms, searchPeople,
     ]
 

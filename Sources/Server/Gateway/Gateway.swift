@@ -20,6 +20,7 @@ package final class Gateway: Sendable {
     let sessions: SessionCache
     let remembered: RememberedTokens
     let lastSeen = LastSeen()
+    let roles = RoleBook()
     let interactive: InteractiveSessions
     let renewable: RenewableTokens
     let oauth: OAuthService
@@ -128,6 +129,7 @@ package final class Gateway: Sendable {
             sessions.remove(user, devices: nil)
             syncs.release(user)
         }
+        do { try roles.follow(reading) } catch { report(error, "roles") }
         if reading.presence != nil { turnPresence() }
     }
 
@@ -146,9 +148,18 @@ package final class Gateway: Sendable {
 
     /// Adds every endpoint to a router.
     package func addRoutes(to router: inout Router<HTTPRoute>) {
-        for endpoint in Endpoint.all {
-            for template in endpoint.templates {
-                router.add(endpoint.method, template, route(for: endpoint))
+        for (action, endpoints) in Endpoint.byAction {
+            for endpoint in endpoints {
+                let asker: Access.Asker = asksForToken(endpoint) ? .chatSession : .stranger
+                for template in endpoint.templates {
+                    router.add(
+                        endpoint.method,
+                        template,
+                        for: action,
+                        by: asker,
+                        route(for: endpoint)
+                    )
+                }
             }
         }
     }

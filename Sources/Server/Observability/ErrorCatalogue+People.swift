@@ -17,5 +17,11 @@ extension ErrorCatalogue {
             "See what became of them in the directory, and of `ldap.base` and `ldap.filter`. If they are to be locked: "
                 + "warbler ldap confirm."
         ),
+        Entry(
+            "E-ACCESS-DENIED",
+            "Your role does not allow this",
+            "Nothing was done, and the record says that you asked. The message names the rule.",
+            "warbler access explain YOU COMMAND says who may. An owner gives roles: warbler role give."
+        ),
     ]
 }

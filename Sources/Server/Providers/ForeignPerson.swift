@@ -7,6 +7,8 @@ package struct ForeignPerson: Sendable, Hashable {
     package let displayName: String?
     /// They showed a second factor there, and the configuration says that it counts.
     package let hasSecondFactor: Bool
+    /// What their groups at an OpenID provider make them here.
+    package var role: String?
 
     /// What OpenID Connect allows a `sub`. It stands in keys of rows.
     package static let subjectBytesMax = 255
@@ -33,5 +35,17 @@ package struct ForeignPerson: Sendable, Hashable {
     private static func wish(_ text: String?) -> String? {
         guard let text, (1...nameBytesMax).contains(text.utf8.count) else { return nil }
         return text
+    }
+}
+
+/// The role that the members of a group have here. Of several, the first that fits counts.
+package struct RoleOfGroup: Sendable, Hashable {
+    package let role: String
+    /// A value of the claim `groups`; for a directory, a filter.
+    package let group: String
+
+    package init(role: String, group: String) {
+        self.role = role
+        self.group = group
     }
 }

@@ -19,6 +19,8 @@ extension AdminCommands {
     ) throws(AdminFailure) -> Value {
         do {
             return try gateway.waiting(body)
+        } catch let refusal as AccessRefusal {
+            throw .denied(refusal.reason)
         } catch NodeError.unconfirmed {
             throw Health.withoutQuorum
         } catch let error as MatrixError {
@@ -110,7 +112,7 @@ extension AdminCommands {
         let name = try request.text("name")
         let isAdministrator = request.flag("admin")
         let link = try waiting { [accounts] in
-            try await accounts.invite(name, isAdministrator: isAdministrator)
+            try await accounts.invite(name, isAdministrator: isAdministrator, by: request.person)
         }
         return [
             "link": .string(link), "days": .integer(Int64(AccountAdministration.invitationDays)),
@@ -119,7 +121,9 @@ extension AdminCommands {
 
     func rescue(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         let name = try request.text("name")
-        if let link = try waiting({ [accounts] in try await accounts.rescue(name) }) {
+        if let link = try waiting({ [accounts] in
+            try await accounts.rescue(name, by: request.person)
+        }) {
             return ["link": .string(link)]
         }
         let password = generatedPassword()
@@ -189,7 +193,7 @@ extension AdminCommands {
         return [
             .init("user_id", .string(account.userID)),
             .init("created", .integer(Int64(account.createdAt))),
-            .init("admin", .bool(account.isAdministrator)),
+            .init("role", .string(gateway.role(of: account.userID).name)),
             .init("deactivated", .bool(account.isDeactivated)),
             .init("locked", .bool(!account.locks.isEmpty)),
             .init("second_factor", .bool(hasSecondFactor)),

@@ -41,6 +41,13 @@ struct AdminCommands: Sendable {
         case "user.show": return try showUser(request)
         case "user.reset-password": return try resetPassword(request)
         case "user.deactivate": return try deactivate(request, progress)
+        case "role.give": return try giveRole(request)
+        case "role.list": return try listRoles()
+        case "access.explain": return try explainAccess(request)
+        case "approval.list": return try listApprovals(request)
+        case "approval.show": return try showApproval(request)
+        case "approval.approve": return try approve(request, progress)
+        case "approval.cancel": return try cancelApproval(request)
         case "ldap.check": return try callRoll(isConfirmed: false)
         case "ldap.confirm": return try callRoll(isConfirmed: true)
         case "report.list": return try listReports()
@@ -57,6 +64,7 @@ struct AdminCommands: Sendable {
         case "keys.rotate": return try rotate()
         case "keys.shred-room": return try shredRoom(request, progress)
         case "log.verify": return try logTools.verify(request, progress)
+        case "log.digest": return try digestRows()
         case "log.inspect": return try logTools.inspect(request)
         case "log.accept-loss":
             throw AdminFailure(

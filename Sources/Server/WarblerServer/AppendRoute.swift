@@ -1,3 +1,4 @@
+import Gateway
 import HTTPService
 import Homeserver
 import Keyspace
@@ -17,7 +18,7 @@ struct AppendRoute: Sendable {
     init(_ node: RocksNode) { self.node = node }
 
     func add(to router: inout Router<HTTPRoute>) {
-        router.add(.post, Self.template, HTTPRoute { append($0, $1) })
+        router.add(.post, Self.template, for: .bench, HTTPRoute { append($0, $1) })
     }
 
     private func append(_ request: HTTPRequest, _ responder: Responder) {

@@ -1,4 +1,6 @@
+import Gateway
 import Logging
+import MatrixModel
 import Observability
 import Providers
 import Synchronization
@@ -10,10 +12,11 @@ import Threads
 ///
 /// `@unchecked Sendable`: what `everySecond` changes belongs to the timer's queue.
 final class DirectoryWatch: @unchecked Sendable {
-    /// The accounts that the directory opens. Both block.
+    /// The accounts that the directory opens. All of these block.
     struct Accounts: Sendable {
         var members: @Sendable () throws -> [RollCall.Member]
         var lock: @Sendable (_ user: String, _ isLocked: Bool) throws -> Void
+        var followGroups: @Sendable () throws -> Void
     }
 
     /// What an operator has to know.
@@ -78,9 +81,20 @@ final class DirectoryWatch: @unchecked Sendable {
 
     /// - Parameter isConfirmed: a person said that it is right, however many are missing.
     func act(on roll: RollCall, isConfirmed: Bool) throws {
-        let missing = isConfirmed || !roll.isSuspicious ? roll.missing : []
+        var missing = isConfirmed || !roll.isSuspicious ? roll.missing : []
         for user in roll.returned { try accounts.lock(user, false) }
-        for user in missing { try accounts.lock(user, true) }
+        for user in missing {
+            do {
+                try accounts.lock(user, true)
+            } catch let error as MatrixError where error == .lastOwner {
+                missing.removeAll { $0 == user }
+                logger.record(
+                    .warning,
+                    "the directory lacks the last owner, who stays unlocked until there is another"
+                )
+            }
+        }
+        if isConfirmed || !roll.isSuspicious { try accounts.followGroups() }
         if isConfirmed { found.withLock { $0 = nil } }
         guard !missing.isEmpty || !roll.returned.isEmpty else { return }
         logger.record(

@@ -3,6 +3,7 @@ import Configuration
 import Dispatch
 import Gateway
 import HTTPService
+import Homeserver
 import Logging
 import Observability
 import Synchronization
@@ -39,7 +40,7 @@ final class FrontDoor: Sendable {
             ) { _, responder in
                 responder.respond(starting)
             }
-            router.add(method, "/{path...}", route)
+            router.add(method, "/{path...}", for: .discover, route)
         }
         let listeners = configuration.listen.map {
             HTTPListener(host: $0.address, port: $0.port, isTLS: $0.usesTLS)
@@ -179,6 +180,7 @@ private struct Probes: Sendable {
         router.add(
             .get,
             "/livez",
+            for: .discover,
             HTTPRoute { _, responder in
                 responder.respond(HTTPResponse(json: Array(#"{"live":true}"#.utf8)))
             }
@@ -187,12 +189,14 @@ private struct Probes: Sendable {
             router.add(
                 .get,
                 path,
+                for: .discover,
                 HTTPRoute { _, responder in responder.respond(health.answer) }
             )
         }
         router.add(
             .get,
             "/metrics",
+            for: .discover,
             HTTPRoute { request, responder in
                 let isOpen =
                     switch audience {

@@ -19,6 +19,7 @@ struct MembersRoute: Sendable {
         router.add(
             .post,
             Self.template,
+            for: .bench,
             HTTPRoute { request, responder in
                 Task {
                     do {

@@ -469,6 +469,9 @@ final class Service: Sendable {
                         try gateway.waiting {
                             try await accounts.lock(user, byDirectory: isLocked)
                         }
+                    },
+                    followGroups: {
+                        try gateway.waiting { try await accounts.followDirectoryGroups() }
                     }
                 ),
                 pauseSeconds: configuration.ldap.checkSeconds,
@@ -520,7 +523,13 @@ final class Service: Sendable {
     }
 
     private var adminDoor: AdminDoor {
-        AdminDoor(health: health, view: clusterView, recovery: recovery, commands: commands)
+        AdminDoor(
+            configuration: configuration,
+            health: health,
+            view: clusterView,
+            recovery: recovery,
+            commands: commands
+        )
     }
 
     private func adminSocket() throws -> AdminSocketServer {

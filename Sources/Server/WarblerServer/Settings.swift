@@ -88,8 +88,16 @@ extension OpenIDProvider {
         )
         secondFactors = provider.secondFactors
         isInside = provider.inside
+        roles = provider.roles.compactMap { RoleOfGroup($0) }
         makesAccounts = provider.newAccounts
         endsChats = provider.logoutEndsChats
+    }
+}
+
+extension RoleOfGroup {
+    fileprivate init?(_ text: String) {
+        guard let one = Configuration.GroupRole(text) else { return nil }
+        self.init(role: one.role, group: one.group)
     }
 }
 
@@ -113,6 +121,7 @@ extension LDAPSettings {
         displayNameAttribute = configuration.displayNameAttribute
         idAttribute = configuration.idAttribute
         title = configuration.title
+        roles = configuration.roles.compactMap { RoleOfGroup($0) }
     }
 }
 

@@ -61,6 +61,8 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case backupPlan = 0x52
     case backupDrill = 0x53
     case restoration = 0x54
+    case role = 0xA0
+    case erasure = 0xA1
     // The log by itself
     case record = 0x60
     // Keys of devices, and what they say to each other: accounts, then rooms

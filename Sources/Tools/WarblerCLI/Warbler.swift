@@ -20,6 +20,7 @@ struct Warbler: ParsableCommand {
             UserCommands.self, ReportCommands.self, MediaCommands.self, DirectoryCommands.self,
             AuditCommands.self, StatusCommand.self,
             ClusterCommands.self,
+            RoleCommands.self, AccessCommands.self, ApprovalCommands.self,
             BackupCommands.self, SnapshotCommands.self, KeysCommands.self,
             LogCommands.self, RebuildCommand.self, ExplainCommand.self, ConfigCommands.self,
         ]

@@ -51,6 +51,8 @@ struct CommandCodecTests {
         case .issueOpenIDToken: "issueOpenIDToken"
         case .spendCode: "spendCode"
         case .changeFactors: "changeFactors"
+        case .setRole: "setRole"
+        case .advanceErasure: "advanceErasure"
         case .lockAccount: "lockAccount"
         case .setForeignAccount: "setForeignAccount"
         case .createForeignAccount: "createForeignAccount"

@@ -311,6 +311,22 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                 + "0b0103034445560c0369647001730d0369647001730e010480d095ffbc310f00"
         ),
         GoldenCommand(
+            action: .setRole(
+                SetRole(
+                    RoleHolder(alice, RoleRow()),
+                    to: .golden,
+                    relyingOn: [RoleHolder("o", .golden)]
+                )
+            ),
+            hex: "8c010440613a7407020101060170ac02010440613a74030401016f02"
+        ),
+        GoldenCommand(
+            action: .advanceErasure(
+                AdvanceErasure(.approve, id: "i", subject: "!r", by: alice, at: 300)
+            ),
+            hex: "8d010201690221720440613a74ac02"
+        ),
+        GoldenCommand(
             action: .lockAccount(
                 LockAccount(userID: alice, for: .byAdministrator, isLocked: true)
             ),

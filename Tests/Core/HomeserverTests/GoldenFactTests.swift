@@ -44,6 +44,8 @@ struct GoldenFactTests {
         case .openIDTokensSet: "openIDTokensSet"
         case .codesSpent: "codesSpent"
         case .factorsSet: "factorsSet"
+        case .roleSet: "roleSet"
+        case .erasureSet: "erasureSet"
         case .accountLocked: "accountLocked"
         case .foreignAccountSet: "foreignAccountSet"
         case .deviceKeysUploaded: "deviceKeysUploaded"

@@ -237,6 +237,14 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "44010440613a74020102"
         ),
         GoldenFact(
+            fact: .roleSet(RoleSet(userID: alice, row: .golden)),
+            hex: "8c010440613a74020101060170ac02010440613a740304"
+        ),
+        GoldenFact(
+            fact: .erasureSet(ErasureSet(id: "i", row: .golden)),
+            hex: "8d010169010221720440613a74ac0200"
+        ),
+        GoldenFact(
             fact: .accountLocked(AccountLocked(userID: alice, locks: .byDirectory)),
             hex: "45010440613a7402"
         ),

@@ -8,6 +8,20 @@ import Testing
 private let alice = "@a:t"
 private let time: UInt64 = 1_700_000_000_000
 
+extension RoleRow {
+    static var golden: RoleRow {
+        var row = RoleRow(role: .support)
+        (row.revision, row.tenure, row.provider) = (2, 1, "p")
+        (row.lapsesAt, row.leavesUntil) = (300, 4)
+        row.add(patron: alice, at: 3)
+        return row
+    }
+}
+
+extension ErasureRow {
+    static let golden = ErasureRow(subject: "!r", asker: alice, askedAt: 300)
+}
+
 /// Rows and the bytes that another implementation of `Specs/Formats/Keyspace.md` made of them. They
 /// may never change: a row that is laid out anew is a new version, with golden bytes of its own.
 @Suite("Golden rows")
@@ -145,6 +159,13 @@ struct GoldenRowTests {
             JoinTokenRow(token: JoinToken(hash: [9, 8], expiresAt: time)),
             "0102090880d095ffbc31"
         )
+    }
+
+    @Test("Rows of roles and approvals")
+    func roles() throws {
+        try check(RoleRow.golden, "01020101060170ac02010440613a740304")
+        try check(RoleRow(), "010000000000000000")
+        try check(ErasureRow.golden, "010221720440613a74ac0200")
     }
 
     @Test("Rows of accounts and aliases")

@@ -224,6 +224,10 @@ struct RandomFacts {
         case 11 where below(3) == 0:
             let owner = below(2) == 0 ? nil : user
             return .foreignAccountSet(ForeignAccountSet("n\(below(9))", userID: owner))
+        case 11 where below(3) == 0:
+            return .roleSet(RoleSet(userID: user, row: below(2) == 0 ? RoleRow() : .golden))
+        case 11 where below(2) == 0:
+            return .erasureSet(ErasureSet(id: "e\(below(3))", row: below(2) == 0 ? nil : .golden))
         case 11: return .roomForgotten(RoomForgotten(userID: user, roomID: room()))
         case 12 where below(3) == 0:
             let codes = (0..<below(4)).map { _ in ExpiringName(mac(), until: milliseconds) }

@@ -52,6 +52,7 @@ package struct AccountCreated: FactPayload {
             sealedCredentials: sealedCredentials
         )
         rows.put(rows.keys.account(userID), row)
+        if isAdministrator { rows.note(.founder(userID: userID)) }
         try rows.useKey(keyID)
     }
 }

@@ -97,6 +97,18 @@ extension SetProfile {
     }
 }
 
+extension SetRole {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        AuditDetail.change(from: before.name, to: (row.role ?? before).name)
+    }
+}
+
+extension AdvanceErasure {
+    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+        [AuditDetail("approval", id)]
+    }
+}
+
 extension LockAccount {
     package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
         let before = try decider.rows.account(userID)?.locks ?? []

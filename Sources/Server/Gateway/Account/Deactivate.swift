@@ -13,10 +13,12 @@ extension Endpoint {
         let body = try call.optionalBody()
         let erase = try body.flag("erase") ?? false
         let account = try await call.confirm(body)
-        try await call.perform(
-            .deactivateAccount(DeactivateAccount(userID: call.user, erase: erase)),
-            confirmedBy: account
-        )
+        try await call.gateway.keepingAnOwner(without: call.user) {
+            try await call.perform(
+                .deactivateAccount(DeactivateAccount(userID: call.user, erase: erase)),
+                confirmedBy: account
+            )
+        }
         if erase { try await call.gateway.erase(account) }
         return Reply(["id_server_unbind_result": "no-support"])
     }

@@ -12,7 +12,11 @@ extension AccountAdministration {
     private static let hour: UInt64 = 3_600 * 1_000
 
     /// A link by which somebody chooses a password for an account of this name, once.
-    package func invite(_ name: String, isAdministrator: Bool) async throws -> String {
+    package func invite(
+        _ name: String,
+        isAdministrator: Bool,
+        by maker: String? = nil
+    ) async throws -> String {
         let user = try userID(name)
         guard try await gateway.account(user) == nil else {
             throw MatrixError(.userInUse, "There is a user \(user) already")
@@ -22,7 +26,8 @@ extension AccountAdministration {
                 kind: .invitation,
                 userID: user,
                 isAdministrator: isAdministrator,
-                passwordVersion: 0
+                passwordVersion: 0,
+                maker: maker
             ),
             for: UInt64(Self.invitationDays) * 24 * Self.hour
         )
@@ -30,7 +35,7 @@ extension AccountAdministration {
 
     /// Takes password and second factors of somebody who lost them away, and returns a link by which they choose a new
     /// password, once and within an hour. Nil where no link leads to this server: then they need a password.
-    package func rescue(_ name: String) async throws -> String? {
+    package func rescue(_ name: String, by maker: String? = nil) async throws -> String? {
         let account = try await find(name)
         guard !account.isDeactivated else { throw MatrixError.notFound("This account is closed") }
         let partition = gateway.node.map.partition(of: account.userID)
@@ -53,8 +58,9 @@ extension AccountAdministration {
             PersonalLink(
                 kind: .rescue,
                 userID: rescued.userID,
-                isAdministrator: rescued.isAdministrator,
-                passwordVersion: rescued.passwordVersion
+                isAdministrator: false,
+                passwordVersion: rescued.passwordVersion,
+                maker: maker
             ),
             for: Self.hour
         )
@@ -64,11 +70,7 @@ extension AccountAdministration {
     /// reason.
     package func lock(_ name: String, _ isLocked: Bool) async throws -> AccountView {
         let account = try await find(name)
-        let lock = LockAccount(userID: account.userID, for: .byAdministrator, isLocked: isLocked)
-        _ = try await gateway.perform(
-            .lockAccount(lock),
-            in: gateway.node.map.partition(of: account.userID)
-        )
+        try await gateway.lock(account.userID, for: .byAdministrator, isLocked)
         return try await find(name)
     }
 

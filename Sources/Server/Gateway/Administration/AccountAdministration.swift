@@ -99,10 +99,12 @@ package struct AccountAdministration: Sendable {
     /// the user ID.
     package func deactivate(_ name: String, erase: Bool) async throws -> String {
         let account = try await find(name)
-        _ = try await gateway.perform(
-            .deactivateAccount(DeactivateAccount(userID: account.userID, erase: erase)),
-            in: gateway.node.map.partition(of: account.userID)
-        )
+        try await gateway.keepingAnOwner(without: account.userID) {
+            _ = try await gateway.perform(
+                .deactivateAccount(DeactivateAccount(userID: account.userID, erase: erase)),
+                in: gateway.node.map.partition(of: account.userID)
+            )
+        }
         if erase { try await gateway.erase(account) }
         return account.userID
     }

@@ -21,7 +21,7 @@ extension Endpoint {
             userSigning: try call.crossSigningKey(body, "user_signing_key", for: "user_signing")
         )
         guard keys != CrossSigningKeys() else { throw MatrixError.missingParam("master_key") }
-        try await call.replacing {
+        try await call.gateway.replacing {
             let stored =
                 try await call.latest(call.user).crossSigningKeys(of: call.user)
                 ?? CrossSigningKeys()

@@ -17,7 +17,7 @@ extension Endpoint {
         guard let known = try await call.latest(alias).alias(alias) else {
             throw MatrixError.notFound("There is no such alias")
         }
-        let isOwn = known.creator == call.user || call.session.isAdministrator
+        let isOwn = known.creator == call.user
         let isRoomsOwn = try await call.mayManageAliases(of: known.roomID)
         guard isOwn || isRoomsOwn else {
             throw MatrixError.forbidden("You may not delete this alias")

@@ -17,11 +17,17 @@ enum AccountNotice: String, Sendable {
     case oldTokenUsed
     /// Done by an administrator.
     case passwordSet, rescued
+    /// To owners; names the command and the Unix user.
+    case doneOnMachine
+    /// To who could approve it or take it back; names the command that shows it.
+    case erasureAsked
+
+    var isAboutServer: Bool { self == .doneOnMachine || self == .erasureAsked }
 
     var isByAdministrator: Bool { self == .passwordSet || self == .rescued }
 
     /// Whoever had the account may be logged out by it everywhere: it is there when they are back.
-    var waitsForDevices: Bool { isByAdministrator || self == .oldTokenUsed }
+    var waitsForDevices: Bool { isByAdministrator || isAboutServer || self == .oldTokenUsed }
 
     /// What somebody did to what opens their account, and the name of what it was done to. Nil for what is no news, such
     /// as a right code.

@@ -19,7 +19,9 @@ struct NoticeText: Sendable {
         )
         if let address = letter.address { lines.append(words.address.filled(with: address)) }
         let advice =
-            if letter.notice.isByAdministrator {
+            if letter.notice.isAboutServer {
+                words.inquire
+            } else if letter.notice.isByAdministrator {
                 words.ask
             } else if let account {
                 words.lookAfter.filled(with: account)

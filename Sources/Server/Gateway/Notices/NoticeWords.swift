@@ -12,6 +12,7 @@ struct NoticeWords: Sendable {
     let address: String
     let lookAfter: String
     let changePassword: String
+    let inquire: String
     let ask: String
     let sentence: @Sendable (AccountNotice) -> String
 
@@ -35,6 +36,7 @@ struct NoticeWords: Sendable {
         lookAfter: "If it was not you, log out what you do not know, and change your password: %",
         changePassword:
             "If it was not you, log out the devices that you do not know, and change your password.",
+        inquire: "If you did not expect it, look into it: the record has all of it.",
         ask: "If you did not ask for it, talk to those who run this server."
     ) { notice in
         switch notice {
@@ -53,6 +55,8 @@ struct NoticeWords: Sendable {
         case .accountUnlinked: "Your account can no longer be opened from another one"
         case .oldTokenUsed:
             "A device of yours was logged out, because somebody used an old copy of its login"
+        case .doneOnMachine: "Somebody changed something on one of the server's machines"
+        case .erasureAsked: "Somebody asked to erase a person or a room"
         case .passwordSet: "An administrator gave your account a new password"
         case .rescued:
             "An administrator took the second factors off your account, and made a link that logs in to it"
@@ -73,6 +77,7 @@ struct NoticeWords: Sendable {
             "Wenn Sie das nicht waren: Melden Sie ab, was Sie nicht kennen, und ändern Sie Ihr Passwort: %",
         changePassword:
             "Wenn Sie das nicht waren: Melden Sie Geräte ab, die Sie nicht kennen, und ändern Sie Ihr Passwort.",
+        inquire: "Wenn Sie das nicht erwartet haben, gehen Sie dem nach: Alles steht im Protokoll.",
         ask:
             "Wenn Sie nicht darum gebeten haben, sprechen Sie mit denen, die diesen Server betreiben."
     ) { notice in
@@ -93,6 +98,8 @@ struct NoticeWords: Sendable {
         case .accountUnlinked: "Ihr Konto lässt sich nicht mehr von einem anderen aus öffnen"
         case .oldTokenUsed:
             "Eines Ihrer Geräte wurde abgemeldet, weil jemand eine alte Kopie seiner Anmeldung benutzt hat"
+        case .doneOnMachine: "Jemand hat auf einer Maschine des Servers etwas geändert"
+        case .erasureAsked: "Jemand hat beantragt, eine Person oder einen Raum zu löschen"
         case .passwordSet: "Ein Administrator hat Ihrem Konto ein neues Passwort gegeben"
         case .rescued:
             "Ein Administrator hat die zweiten Faktoren Ihres Kontos entfernt und einen Link zum Anmelden erstellt"
@@ -110,6 +117,7 @@ struct NoticeWords: Sendable {
         address: "地址：%",
         lookAfter: "如果不是您本人操作，请注销您不认识的设备，并更改密码： %",
         changePassword: "如果不是您本人操作，请注销您不认识的设备，并更改密码。",
+        inquire: "如果这出乎您的意料，请查明原因：审计记录中有全部内容。",
         ask: "如果这不是您要求的，请联系此服务器的管理者。"
     ) { notice in
         switch notice {
@@ -126,6 +134,8 @@ struct NoticeWords: Sendable {
         case .accountLinked: "现在可以通过另一个账户打开您的账户"
         case .accountUnlinked: "不再能通过另一个账户打开您的账户"
         case .oldTokenUsed: "您的一台设备已被注销，因为有人使用了其登录信息的旧副本"
+        case .doneOnMachine: "有人在服务器的一台机器上进行了更改"
+        case .erasureAsked: "有人请求抹除某个用户或房间"
         case .passwordSet: "管理员为您的账户设置了新密码"
         case .rescued: "管理员移除了您账户的第二重验证，并生成了一个可登录的链接"
         }

@@ -26,7 +26,7 @@ extension Endpoint {
 extension Call {
     /// Changes the caller's profile; it reaches every joined room by the outbox.
     func editProfile(_ edit: (inout Profile) -> Void) async throws {
-        try await replacing {
+        try await gateway.replacing {
             let account = try await ownAccount()
             let stored = try account.storedProfile()
             var profile = stored.value

@@ -24,7 +24,7 @@ extension Call {
     func editPushRules(
         _ edit: (inout PushRules) throws(PushRuleError) -> Void
     ) async throws -> Reply {
-        try await replacing {
+        try await gateway.replacing {
             let before = try await storedPushRules()
             var rules = before.value
             do throws(PushRuleError) {

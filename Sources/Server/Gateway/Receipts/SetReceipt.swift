@@ -87,7 +87,7 @@ extension Call {
             throw MatrixError.invalidParam("This is not an event ID")
         }
         let content: JSONValue = ["event_id": .string(eventID)]
-        try await replacing {
+        try await gateway.replacing {
             // Of both as of now: the marker may be at an event that came a moment ago.
             let view = try await latest(roomID, user)
             let place = try view.receiptTarget(roomID: roomID, eventID: eventID, by: requester)

@@ -89,7 +89,6 @@ extension Gateway {
             userID: owner.userID,
             deviceID: owner.deviceID,
             keyID: owner.keyID,
-            isAdministrator: owner.isAdministrator,
             partition: mac.partition,
             isLocked: owner.isLocked
         )

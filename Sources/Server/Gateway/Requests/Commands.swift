@@ -104,7 +104,7 @@ extension Gateway {
     }
 }
 
-extension Call {
+extension Gateway {
     /// Runs an edit that reads something, changes it and writes it back in the place of what it read.
     /// Another device, at whichever node, may have been faster: then the edit begins anew.
     func replacing(_ edit: () async throws -> Void) async throws {

@@ -2,7 +2,7 @@ import HTTPService
 import MatrixModel
 
 /// One endpoint of the Client-Server API: how it is reached, what it asks of the caller, and what
-/// it does. Each is a value in a file of its own, listed in `Endpoint.all`.
+/// it does. Each is a value in a file of its own, listed in `Endpoint.byAction`.
 struct Endpoint: Sendable {
     /// Runs on the request threads: may block on reads, and may wait.
     typealias Answer = @Sendable (Call) async throws -> Reply

@@ -86,6 +86,11 @@ extension Call {
         let identity = ForeignIdentity(person)
         do {
             let account = try await gateway.account(of: identity, making: person)
+            // First: with a role, a password may not suffice.
+            if settings.directory?.roles.isEmpty == false {
+                let role = try await askDirectory { try await $0.role(of: [person.subject]) }
+                try await gateway.follow(identity.provider, giving: role, to: account.userID)
+            }
             guard try suffices(account) else { return nil }
             guard account.locks.contains(.byDirectory) else { return account }
             // The directory has just let them in: they do not wait until it is asked for everybody.
@@ -187,8 +192,7 @@ extension Gateway {
     }
 
     func lock(_ user: String, byDirectory isLocked: Bool) async throws {
-        let lock = LockAccount(userID: user, for: .byDirectory, isLocked: isLocked)
-        _ = try await perform(.lockAccount(lock), in: node.map.partition(of: user))
+        try await lock(user, for: .byDirectory, isLocked)
     }
 }
 

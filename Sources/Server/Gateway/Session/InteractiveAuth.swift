@@ -50,7 +50,7 @@ extension Call {
         _ account: AccountView,
         _ factors: Factors
     ) throws(MatrixError) -> Bool {
-        guard !factors.areAsked, !settings.needsSecondFactor(account) else { return false }
+        guard !factors.areAsked, !gateway.needsSecondFactor(account) else { return false }
         return try account.hasPassword || opensByDirectory(factors)
     }
 

@@ -72,7 +72,7 @@ extension Call {
     ) async throws {
         let user = try ownUser()
         let roomID = try roomID()
-        try await replacing {
+        try await gateway.replacing {
             let before = try await tags(of: roomID)
             var tags = before.value
             try edit(&tags)

@@ -8,7 +8,6 @@ package struct Session: Sendable, Hashable {
     package let deviceID: String
     /// The user's key: what they send is sealed under it.
     package let keyID: UInt64
-    package let isAdministrator: Bool
     /// The account's partition.
     package let partition: PartitionID
     /// They stay logged in, and may do nothing.
@@ -18,14 +17,12 @@ package struct Session: Sendable, Hashable {
         userID: String,
         deviceID: String,
         keyID: UInt64,
-        isAdministrator: Bool,
         partition: PartitionID,
         isLocked: Bool = false
     ) {
         self.userID = userID
         self.deviceID = deviceID
         self.keyID = keyID
-        self.isAdministrator = isAdministrator
         self.partition = partition
         self.isLocked = isLocked
     }

@@ -66,6 +66,18 @@ package final class LDAPDirectory: Sendable {
         return try await candidate(LDAPFilter.equals(settings.idAttribute, id))
     }
 
+    /// The first role whose filter one of these passes.
+    package func role(of subjects: [String]) async throws(LDAPFailure) -> String? {
+        let ids = subjects.compactMap { LDAPIdentifier.value(of: $0, in: settings.idAttribute) }
+        for one in settings.roles {
+            for id in ids {
+                let who = LDAPFilter.all([LDAPFilter.equals(settings.idAttribute, id), one.group])
+                if try await candidate(who) != nil { return one.role }
+            }
+        }
+        return nil
+    }
+
     private func candidate(_ who: String) async throws(LDAPFailure) -> Candidate? {
         let question = LDAPFilter.all([settings.filter, who])
         return try await run { [self] () throws(LDAPFailure) in

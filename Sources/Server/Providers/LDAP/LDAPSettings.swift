@@ -19,6 +19,7 @@ package struct LDAPSettings: Sendable, Equatable {
     package var displayNameAttribute = "cn"
     /// What never changes and is never given to others.
     package var idAttribute = "entryUUID"
+    package var roles: [RoleOfGroup] = []
 
     /// For the answer to one question, and to connect.
     package var answerMilliseconds: UInt64 = 4_000

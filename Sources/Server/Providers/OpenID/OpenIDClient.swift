@@ -63,15 +63,17 @@ package final class OpenIDClient: Sendable {
         state: String,
         callback: String
     ) async throws(OpenIDFailure) -> String {
-        let page = try await metadata.value(notOlderThan: Self.aliveMilliseconds).login
+        let known = try await metadata.value(notOlderThan: Self.aliveMilliseconds)
+        let asksGroups = known.hasGroupsScope && !provider.roles.isEmpty
         var fields: [(name: String, value: String)] = [
             ("response_type", "code"), ("client_id", provider.clientID),
-            ("redirect_uri", callback), ("scope", "openid profile"), ("state", state),
+            ("redirect_uri", callback),
+            ("scope", asksGroups ? "openid profile groups" : "openid profile"), ("state", state),
             ("nonce", login.nonce), ("code_challenge", login.challenge),
             ("code_challenge_method", "S256"),
         ]
         if login.isAnew { fields += [("prompt", "login"), ("max_age", "0")] }
-        return PercentEncoding.add(fields, to: page)
+        return PercentEncoding.add(fields, to: known.login)
     }
 
     /// Who came back from there.
@@ -96,7 +98,8 @@ package final class OpenIDClient: Sendable {
             try claims.checkLogin(login, at: provider, now: seconds)
         }
         let isNamed = claims.values[TokenClaims.name]?.string != nil
-        let wishes = isNamed ? nil : await wishes(of: claims, by: tokens, metadata)
+        let lacksGroups = !provider.roles.isEmpty && claims.values[TokenClaims.groups] == nil
+        let wishes = isNamed && !lacksGroups ? nil : await wishes(of: claims, by: tokens, metadata)
         return try judged { () throws(TokenFlaw) in
             try claims.person(at: provider, wishing: wishes)
         }

@@ -19,6 +19,7 @@ package struct OpenIDProvider: Sendable, CustomStringConvertible, CustomReflecta
     package var makesAccounts = true
     /// Whether who logs out there is logged out of all clients here.
     package var endsChats = false
+    package var roles: [RoleOfGroup] = []
 
     package init(
         id: String,

@@ -12,6 +12,8 @@ struct ProviderMetadata: Sendable {
     let wantsSecretInForm: Bool
     /// The answer that the browser brings names the issuer (RFC 9207).
     let namesIssuer: Bool
+    /// Others refuse who asks for it.
+    let hasGroupsScope: Bool
 
     init(_ value: JSONValue, of provider: OpenIDProvider) throws(OpenIDFailure) {
         guard value["issuer"]?.string?.sameBytes(as: provider.issuer) == true else {
@@ -29,6 +31,9 @@ struct ProviderMetadata: Sendable {
         let methods = value["token_endpoint_auth_methods_supported"]?.elements?.map(\.string)
         wantsSecretInForm =
             methods.map { !$0.contains("client_secret_basic") && $0.contains("client_secret_post") }
+            ?? false
+        hasGroupsScope =
+            value["scopes_supported"]?.elements?.contains { $0.string == TokenClaims.groups }
             ?? false
         namesIssuer = value["authorization_response_iss_parameter_supported"]?.bool == true
     }

@@ -89,12 +89,20 @@ package struct TokenClaims: Sendable {
             hasSecondFactor: provider.secondFactors.contains("*")
                 || said.contains { $0.string.map(provider.secondFactors.contains) == true }
         )
-        guard let person else { throw .subject }
+        guard var person else { throw .subject }
+        // Some write a single one without a list.
+        let groups = (values[Self.groups] ?? wishes?[Self.groups]).map { $0.elements ?? [$0] } ?? []
+        person.role =
+            provider.roles.first { one in
+                groups.contains { $0.string?.sameBytes(as: one.group) == true }
+            }?.role
         return person
     }
 
     /// The claim that says what somebody wants to be called.
     package static let name = "preferred_username"
+    /// The claim, and the scope that asks for it.
+    static let groups = "groups"
 }
 
 /// Somebody logged out at their provider.

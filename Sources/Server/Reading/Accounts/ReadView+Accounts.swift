@@ -12,7 +12,6 @@ package struct TokenOwner: Sendable {
     package let deviceID: String
     /// The account's key.
     package let keyID: UInt64
-    package let isAdministrator: Bool
     package let isLocked: Bool
     /// Of tokens that are renewed: the latest renewal whose tokens the client uses.
     package let renewal: UInt64
@@ -56,7 +55,6 @@ extension ReadView {
             userID: token.userID,
             deviceID: token.deviceID,
             keyID: account.keyID,
-            isAdministrator: account.isAdministrator,
             isLocked: !account.locks.isEmpty,
             renewal: token.renewal,
             renewedAt: token.renewedAt

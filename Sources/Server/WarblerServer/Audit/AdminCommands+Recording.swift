@@ -15,14 +15,14 @@ extension AuditAct {
     private static let personal = ["subject", "address", "addresses", "networks"]
 
     /// What a command of `warbler` is in the record.
-    init(_ request: AdminRequest, on server: String, role: String, approver: String? = nil) {
+    init(_ request: AdminRequest, on server: String, role: String) {
         func said(_ name: String) -> String? {
             guard let value = request.arguments[name], value != .null, value != false else {
                 return nil
             }
             return value.string ?? value.json()
         }
-        self.init(request.command, role: role, approver: approver)
+        self.init(request.command, role: role)
         switch request.caller {
         case .machine(let user): actor = "unix:\(user)"
         case .person(let user, let from): (actor, address) = (user, from)
@@ -67,7 +67,10 @@ extension AdminCommands {
         switch result {
         case .success: if isAnnounced { recordOutcome(act) }
         case .failure(let failure):
-            let failed = act.with(.failed, [AuditDetail("code", failure.code)])
+            let failed = act.with(
+                failure.isDenial ? .refused : .failed,
+                [AuditDetail("code", failure.code)]
+            )
             if isAnnounced { recordOutcome(failed) } else { recordAttempt(failed) }
         }
         return try result.get()

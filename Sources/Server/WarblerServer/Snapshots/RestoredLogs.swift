@@ -34,6 +34,7 @@ struct RestoredLogs {
     private var revocations: [PartitionID: [String: Fact]] = [:]
     /// Devices that published keys to be handed out, by their users.
     private var devices: [PartitionID: [String: [String: OneTimeKeysVoided.Device]]] = [:]
+    private var roles = RestoredRoles()
     private var backupTargets: Set<String> = []
     private let end: HybridTimestamp
     private(set) var records: UInt64 = 0
@@ -133,9 +134,11 @@ struct RestoredLogs {
             logs[partition] = log
             records += UInt64(kept.count)
         }
+        try noteRoles(in: kept, of: partition)
         if !revived.isEmpty { try noteRevived(in: kept) }
         if partition == .control {
             try noteTargets(in: kept)
+            try noteLater(Array(entries[kept.endIndex...]), of: partition)
         } else {
             try noteDevices(in: kept, of: partition)
             try noteRevocations(in: entries[kept.endIndex...], of: partition)
@@ -145,7 +148,7 @@ struct RestoredLogs {
 
     /// Records of what the cluster was after a restore that is undone.
     mutating func noteLater(_ entries: [LogEntry], of partition: PartitionID) throws {
-        if partition != .control { try noteRevocations(in: entries[...], of: partition) }
+        try noteRevocations(in: entries[...], of: partition)
     }
 
     private static func facts(of entry: LogEntry) throws -> [Fact] {
@@ -159,6 +162,16 @@ struct RestoredLogs {
             for case .backupPlanSet(let fact) in try Self.facts(of: entry) {
                 backupTargets.insert(fact.target)
             }
+        }
+    }
+
+    private mutating func noteRoles(
+        in entries: ArraySlice<LogEntry>,
+        of partition: PartitionID
+    ) throws {
+        for entry in entries
+        where partition == .control || EntryBody.firstKind(of: entry.body) == AccountCreated.kind {
+            for fact in try Self.facts(of: entry) { roles.keep(fact) }
         }
     }
 
@@ -203,6 +216,7 @@ struct RestoredLogs {
         for entry in entries {
             for fact in try Self.facts(of: entry) {
                 switch fact {
+                case .roleSet: roles.undo(fact)
                 case .accountDeactivated(let one):
                     revocations[partition, default: [:]]["a" + one.userID] = fact
                 case .credentialsChanged(let one):
@@ -267,6 +281,7 @@ struct RestoredLogs {
                     )
                 }
                 facts.append(.clusterRestored(restored))
+                facts += roles.facts
                 facts += backupTargets.sorted().map {
                     .backupPlanSet(BackupPlanSet(target: $0, plan: nil))
                 }

@@ -71,7 +71,6 @@ final class NodeGateway: Sendable {
                 userID: owner.userID,
                 deviceID: owner.deviceID,
                 keyID: owner.keyID,
-                isAdministrator: false,
                 partition: request.home
             )
             sessions.insert(session, for: digest, generation: generation)

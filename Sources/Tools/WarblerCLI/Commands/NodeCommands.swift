@@ -77,9 +77,21 @@ struct LogCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "log",
         abstract: "Checks and reads the message log.",
-        discussion: "These also work while the node is stopped.",
-        subcommands: [LogVerify.self, LogInspect.self, LogAcceptLoss.self]
+        discussion: "All but `digest` also work while the node is stopped.",
+        subcommands: [LogVerify.self, LogInspect.self, LogDigest.self, LogAcceptLoss.self]
     )
+}
+
+struct LogDigest: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "digest",
+        abstract: "Prints one hash of all rows but the record's.",
+        discussion: "It is the same on every node, and for as long as nothing happens."
+    )
+
+    @OptionGroup var node: NodeOptions
+
+    func run() throws { node.show(try node.call("log.digest")) }
 }
 
 struct LogVerify: ParsableCommand {

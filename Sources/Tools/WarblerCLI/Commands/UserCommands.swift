@@ -41,7 +41,7 @@ struct UserCreate: ParsableCommand {
     @Argument(help: "Local part or user ID.") var name: String
     @Option(help: ArgumentHelp("Name shown to others.", valueName: "text"))
     var displayName: String?
-    @Flag(help: "An administrator: needs a second factor at the next login.") var admin = false
+    @Flag(help: "An owner: needs a second factor at the next login.") var admin = false
     @OptionGroup var password: PasswordOptions
     @OptionGroup var node: NodeOptions
 
@@ -117,7 +117,8 @@ struct UserDeactivate: ParsableCommand {
         abstract: "Closes an account for good.",
         discussion: """
             It leaves all rooms and cannot log in again; its name is not given out anew. With \
-            --erase its key is destroyed as well: what it wrote can then be read by nobody.
+            --erase its key is destroyed as well: what it wrote can then be read by nobody. \
+            From a desk, that waits for a second person: see `warbler approval`.
             """
     )
 
@@ -155,7 +156,7 @@ struct UserInvite: ParsableCommand {
     )
 
     @Argument(help: "Local part or user ID that they get.") var name: String
-    @Flag(help: "An administrator: sets up a second factor with the first login.") var admin = false
+    @Flag(help: "An owner: sets up a second factor with the first login.") var admin = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {

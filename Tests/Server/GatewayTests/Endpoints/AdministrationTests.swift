@@ -47,9 +47,10 @@ struct AdministrationTests {
             _ = try await accounts.resetPassword(of: "alice", to: "another-one")
             try await login("long-enough").expect(403)
             try await login("another-one").expect(200)
+            _ = try await accounts.create("olga", passwordHash: "", isAdministrator: true)
             _ = try await accounts.deactivate("alice", erase: false)
             try await login("another-one").expect(403, "M_FORBIDDEN")
-            #expect(try await accounts.list().map(\.isDeactivated) == [true])
+            #expect(try await accounts.list().map(\.isDeactivated) == [true, false])
         }
     }
 

@@ -1,4 +1,5 @@
 import Gateway
+import Homeserver
 import MatrixModel
 import Providers
 import Reading
@@ -70,6 +71,56 @@ struct ProviderLoginTests {
                         """#
                     #expect(try await server.ask("POST", "/login", login).status >= 400)
                 }
+            }
+        }
+    }
+
+    @Test("Groups give and take a role, but not against a hand, nor to who may be somebody else's")
+    func groups() async throws {
+        try await IdentityProvider.with { company in
+            let settings = company.settings {
+                $0.roles = [
+                    RoleOfGroup(role: "auditor", group: "audit"),
+                    RoleOfGroup(role: "administrator", group: "it"),
+                ]
+            }
+            try await TestServer.run({ $0.openIDProviders = [settings] }) { server in
+                let app = try await OAuthApp(at: server)
+                let root = RoleAdministration(server.gateway, by: nil)
+                func role(in groups: JSONValue...) async throws -> Role {
+                    var browser = Browser(server)
+                    try await browser.open(app.request())
+                    try await visit(
+                        company,
+                        as: "1",
+                        named: "ada",
+                        &browser,
+                        [("groups", .array(groups))]
+                    )
+                    return try await root.holder(named: "ada").role
+                }
+                #expect(try await role(in: "it") == .administrator)
+                #expect(try await root.holder(named: "ada").row.lapsesAt > 0)
+                #expect(try await role(in: "it", "audit") == .auditor)
+                #expect(try await role(in: "owner", "IT") == .person)
+                let sam = try await server.user("sam", as: .support)
+                try await RoleAdministration(server.gateway, by: sam.id).patronize(
+                    "ada",
+                    by: .helpPeople,
+                    isNew: false
+                )
+                #expect(try await role(in: "it") == .person)
+                _ = try await root.give(.person, to: "ada")
+                #expect(try await role(in: "it") == .person)
+                _ = try await root.give(nil, to: "ada")
+                #expect(try await role(in: "it") == .administrator)
+                _ = try await AccountAdministration(server.gateway).link(
+                    "ada",
+                    company.id,
+                    "1",
+                    false
+                )
+                #expect(try await root.holder(named: "ada").role == .person)
             }
         }
     }

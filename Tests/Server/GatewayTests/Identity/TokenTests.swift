@@ -52,7 +52,6 @@ struct TokenTests {
             userID: user,
             deviceID: device,
             keyID: 1,
-            isAdministrator: false,
             partition: PartitionID(1)
         )
     }

@@ -203,7 +203,13 @@ extension Call {
                 throw MatrixError.invalidParam(words.typeName)
             }
             let end = DeactivateAccount(userID: person.userID, erase: fields["erase"] != nil)
-            try await perform(.deactivateAccount(end), confirmedBy: person)
+            do {
+                try await gateway.keepingAnOwner(without: person.userID) {
+                    try await perform(.deactivateAccount(end), confirmedBy: person)
+                }
+            } catch let error as MatrixError where error == .lastOwner {
+                throw MatrixError.invalidParam(words.lastOwner)
+            }
             if end.erase { try await gateway.erase(owner.account) }
             var page = AccountPages.left(language)
             page.headers += forgetPerson()

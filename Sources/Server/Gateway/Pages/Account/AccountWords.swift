@@ -36,6 +36,7 @@ struct AccountWords: Sendable {
     let resetAllowed: String
     let close: String
     let whyClose: String
+    let lastOwner: String
     let typeName: String
     let erase: String
     let closeNow: String
@@ -89,6 +90,7 @@ struct AccountWords: Sendable {
             "Go back to your app now: for ten minutes it may replace your encryption keys.",
         close: "Close the account",
         whyClose: "For good: you leave all rooms, and nobody gets this name again.",
+        lastOwner: "You are the last owner of this server: make somebody else an owner first.",
         typeName: "Type your whole user name to confirm it",
         erase: "Erase all that I wrote, too",
         closeNow: "Close my account for good"
@@ -136,6 +138,8 @@ struct AccountWords: Sendable {
             "Gehen Sie jetzt zurück zur App: Zehn Minuten lang darf sie Ihre Schlüssel ersetzen.",
         close: "Das Konto schließen",
         whyClose: "Für immer: Sie verlassen alle Räume, und niemand bekommt diesen Namen wieder.",
+        lastOwner:
+            "Sie sind der letzte Eigentümer dieses Servers: Machen Sie zuerst jemand anderen zum Eigentümer.",
         typeName: "Tippen Sie zur Bestätigung Ihren ganzen Benutzernamen",
         erase: "Auch alles löschen, was ich geschrieben habe",
         closeNow: "Mein Konto für immer schließen"
@@ -178,6 +182,7 @@ struct AccountWords: Sendable {
         resetAllowed: "现在请返回您的应用：十分钟内它可以替换您的加密密钥。",
         close: "关闭账户",
         whyClose: "永久关闭：您将离开所有聊天室，此名称不会再分配给任何人。",
+        lastOwner: "您是此服务器的最后一位所有者：请先将其他人设为所有者。",
         typeName: "请输入您的完整用户名以确认",
         erase: "同时删除我写的所有内容",
         closeNow: "永久关闭我的账户"

@@ -19,6 +19,8 @@ struct PersonalLink: Sendable, Hashable {
     let isAdministrator: Bool
     /// Of who is rescued.
     let passwordVersion: UInt64
+    /// Who made it from their desk: it works as long as they could make it again.
+    let maker: String?
 
     func sealed(by notes: SealedNotes, until end: UInt64, nonce: [UInt8]) -> String {
         var writer = ByteWriter(reserving: 128)
@@ -26,6 +28,7 @@ struct PersonalLink: Sendable, Hashable {
         writer.string(userID)
         writer.bool(isAdministrator)
         writer.varint(passwordVersion)
+        if let maker { writer.string(maker) }
         return notes.seal(writer.bytes, until: end, nonce: nonce)
     }
 
@@ -41,7 +44,8 @@ struct PersonalLink: Sendable, Hashable {
             kind: kind,
             userID: userID,
             isAdministrator: isAdministrator,
-            passwordVersion: version
+            passwordVersion: version,
+            maker: try? reader.string()
         )
     }
 }
@@ -109,6 +113,15 @@ extension Call {
             guard let account, !account.isDeactivated,
                 account.passwordVersion == link.passwordVersion
             else { throw PageProblem.linkIsOver }
+        }
+        if let maker = link.maker {
+            let verdict = try await Access.decide(
+                .desk(gateway.holder(maker).loggedInAnew),
+                link.kind == .invitation ? .managePeople : .helpPeople,
+                on: gateway.holder(link.userID),
+                giving: link.isAdministrator ? .owner : nil
+            )
+            guard verdict.answer == .yes else { throw PageProblem.linkIsOver }
         }
         return link
     }

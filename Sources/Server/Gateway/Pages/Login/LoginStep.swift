@@ -29,7 +29,7 @@ extension Call {
         guard !person.hasSecondFactor else { return .question }
         let factors = try account.factors()
         if factors.areAsked { return .secondFactor(account, factors) }
-        return settings.needsSecondFactor(account) ? .setUp(account) : .question
+        return gateway.needsSecondFactor(account) ? .setUp(account) : .question
     }
 
     /// To confirm something is to be there now, and the one whose it is.
@@ -44,14 +44,14 @@ extension Call {
     }
 }
 
-extension GatewaySettings {
+extension Gateway {
     /// Whether somebody must have more than a password.
     func needsSecondFactor(_ account: AccountView) -> Bool {
         // There would be no page to set one up.
-        guard oauth != nil else { return false }
-        return switch secondFactorFor {
+        guard settings.oauth != nil else { return false }
+        return switch settings.secondFactorFor {
         case .nobody: false
-        case .administrators: account.isAdministrator
+        case .administrators: role(of: account.userID).isPrivileged
         case .everybody: true
         }
     }

@@ -69,6 +69,10 @@ extension Gateway {
         from user: String,
         by change: (FactorChange) async throws -> Void
     ) async throws {
+        // Or one person would collect accounts that have their role.
+        if try await account(of: identity)?.userID == user {
+            try await follow(identity.provider, giving: nil, to: user)
+        }
         try await change(.unlink(identity))
         if try await owner(of: identity) == user { try await note(identity, opens: nil) }
     }

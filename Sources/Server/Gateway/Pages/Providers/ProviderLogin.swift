@@ -164,6 +164,7 @@ extension Call {
                 of: identity,
                 making: provider.makesAccounts ? person : nil
             )
+            try await gateway.follow(provider.id, giving: person.role, to: account.userID)
             var login = login
             login.person = ProvenPerson(
                 userID: account.userID,

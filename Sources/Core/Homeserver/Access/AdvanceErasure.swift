@@ -1,0 +1,126 @@
+package import MatrixModel
+package import Primitives
+
+/// Takes an erasure that needs approval one step on. Answers with its ID.
+package struct AdvanceErasure: CommandPayload {
+    package enum Step: UInt8, Sendable {
+        case ask = 1
+        /// By a second person; or by who asked, when the day is over.
+        case approve = 2
+        case cancel = 3
+        /// It is erased.
+        case finish = 4
+    }
+
+    /// Of one person.
+    package static let waitingMax = 100
+
+    package var step: Step
+    package var id: String
+    /// As it was shown to who acts.
+    package var subject: String
+    /// Empty for the local socket.
+    package var actor: String
+    /// By the node that was asked, in milliseconds since 1970. Of this clock and the leader's, the one counts by
+    /// which the wait is longer.
+    package var time: UInt64
+
+    package init(_ step: Step, id: String, subject: String, by actor: String, at time: UInt64) {
+        self.step = step
+        self.id = id
+        self.subject = subject
+        self.actor = actor
+        self.time = time
+    }
+
+    package static var kind: UInt8 { 141 }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.u8(step.rawValue)
+        writer.string(id)
+        writer.string(subject)
+        writer.string(actor)
+        writer.varint(time)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        let number = try reader.u8()
+        guard let step = Step(rawValue: number) else { throw .unknownKind(UInt64(number)) }
+        self.step = step
+        id = try reader.string()
+        subject = try reader.string()
+        actor = try reader.string()
+        time = try reader.varint()
+    }
+
+    package var scopes: [String] { ["erasures"] }
+    package var relieves: Bool { true }
+    package static var isUrgent: Bool { true }
+
+    package func decide<Store, Keys>(
+        in decider: inout Decider<Store, Keys>,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        let now = min(time, context.wallMilliseconds)
+        let all = try decider.rows.erasures()
+        let waiting = all.filter { $0.row.expiresAt > now }
+        func set(_ row: ErasureRow?) -> Decision {
+            let expired = all.filter { $0.row.expiresAt <= now }.map {
+                ErasureSet(id: $0.id, row: nil)
+            }
+            return .append(
+                (expired + [ErasureSet(id: id, row: row)]).map(Fact.erasureSet),
+                .text(id)
+            )
+        }
+        switch (step, waiting.first { $0.id == id }?.row) {
+        case (.ask, nil):
+            let own = waiting.filter { $0.row.asker == actor }
+            if let same = own.first(where: { $0.row.subject == subject }) {
+                return .repeated(.text(same.id), after: .zero)
+            }
+            guard own.count < Self.waitingMax else {
+                return .rejected(
+                    .forbidden(
+                        "\(Self.waitingMax) erasures of yours wait already: have them approved, or cancel some"
+                    )
+                )
+            }
+            return set(
+                ErasureRow(
+                    subject: subject,
+                    asker: actor,
+                    askedAt: max(time, context.recordMilliseconds)
+                )
+            )
+        case (.ask, _?): return .rejected(.changedMeanwhile)
+        case (.finish, nil): return .repeated(.text(id), after: .zero)
+        case (.finish, _?): return set(nil)
+        case (_, nil): return .rejected(.noSuchApproval)
+        case (.cancel, let row?):
+            return row.isApproved
+                ? .rejected(.forbidden("It was approved: too late to take it back")) : set(nil)
+        case (.approve, var row?):
+            guard row.subject.utf8.elementsEqual(subject.utf8) else {
+                return .rejected(
+                    .forbidden(
+                        "This would erase something else than you named: see `warbler approval show`"
+                    )
+                )
+            }
+            guard actor != row.asker || now >= row.dueAt else {
+                return .rejected(
+                    .forbidden("You asked for it yourself, and the day's wait is not over")
+                )
+            }
+            row.isApproved = true
+            return set(row)
+        }
+    }
+}
+
+extension MatrixError {
+    package static let noSuchApproval = MatrixError.notFound(
+        "Nothing waits under this ID: it was done, taken back, or asked for more than a week ago"
+    )
+}

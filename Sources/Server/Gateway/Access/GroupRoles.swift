@@ -1,0 +1,64 @@
+import AuditLog
+import Homeserver
+import Primitives
+import Providers
+import Reading
+
+/// Roles that a provider's groups give. What somebody gave or took by hand, they leave alone.
+extension Gateway {
+    /// An OpenID provider speaks only when somebody logs in by it, which who was dismissed there would avoid.
+    private static let groupsHoldMilliseconds: UInt64 = 24 * 3_600 * 1_000
+
+    func hasLapsed(_ row: RoleRow) -> Bool {
+        guard row.role?.isPrivileged == true, !row.provider.isEmpty else { return false }
+        guard row.provider != ForeignIdentity.directory else { return directory == nil }
+        return providers[row.provider] == nil || row.lapsesAt <= time
+    }
+
+    /// - Parameter name: of the role that their groups there give; nil for none.
+    func follow(_ provider: String, giving name: String?, to user: String) async throws {
+        try await replacing {
+            let holder = try await holder(user)
+            var row = holder.row
+            let isFree = holder.role == .person && (row.role == nil || !row.provider.isEmpty)
+            guard isFree || row.provider == provider else { return }
+            var role = name.flatMap { Role(name: $0) } ?? .person
+            // Who set its password, or linked it, would rise with it.
+            if !holder.role.includes(role),
+                !row.patrons.allSatisfy({ self.role(of: $0).includes(role) })
+            {
+                role = .person
+            }
+            let lapses = role.isPrivileged && provider != ForeignIdentity.directory
+            row.role = role
+            row.provider = provider
+            row.lapsesAt = lapses ? time + Self.groupsHoldMilliseconds : 0
+            let change = SetRole(holder, to: row)
+            if role != holder.role {
+                let act = AuditAct(
+                    "role.groups",
+                    subject: user,
+                    details: [AuditDetail("provider", provider)]
+                )
+                _ = try await AuditScope.recording(act) {
+                    try await self.perform(.setRole(change), in: .control)
+                }
+            } else if lapses {
+                try await keepBooks(change)
+            }
+        }
+    }
+}
+
+extension AccountAdministration {
+    /// Asks the directory about all who have their role from it.
+    package func followDirectoryGroups() async throws {
+        guard let directory = gateway.directory else { return }
+        let holders = try await gateway.holders { $0 != .person }
+        for holder in holders where holder.row.provider == ForeignIdentity.directory {
+            let known = try await find(holder.userID).factors().identities.filter(\.isOfDirectory)
+            let role = try await directory.role(of: known.map(\.subject))
+            try await gateway.follow(ForeignIdentity.directory, giving: role, to: holder.userID)
+        }
+    }
+}

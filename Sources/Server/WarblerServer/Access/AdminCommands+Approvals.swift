@@ -1,0 +1,85 @@
+import AdminProtocol
+import Gateway
+import Homeserver
+
+/// Erasures that wait for a second person.
+extension AdminCommands {
+    /// In place of the command that would erase.
+    func askForApproval(
+        _ request: AdminRequest,
+        _ rule: CommandRule
+    ) throws(AdminFailure) -> AdminValue {
+        let (roles, isRoom) = (roles(request), rule.action == .eraseRooms)
+        let name = try request.text(isRoom ? "room_id" : "name")
+        let asked = try waiting {
+            try await isRoom ? roles.askToErase(room: name) : roles.askToErase(person: name)
+        }
+        return try show(asked, roles)
+    }
+
+    func listApprovals(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+        let roles = roles(request)
+        let all = try waiting { try await roles.erasures() }
+        return ["approvals": .array(all.map { .object(Self.members(of: $0)) })]
+    }
+
+    func showApproval(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+        try show(erasure(named: request), roles(request))
+    }
+
+    func cancelApproval(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+        let (roles, asked) = (roles(request), try erasure(named: request))
+        try waiting { try await roles.cancel(asked) }
+        return ["id": .string(asked.id), "state": "taken back"]
+    }
+
+    /// Where it breaks off, the erasure stays listed, and the same again finishes it.
+    func approve(
+        _ request: AdminRequest,
+        _ progress: (AdminValue) -> Void
+    ) throws(AdminFailure) -> AdminValue {
+        let (roles, asked) = (roles(request), try erasure(named: request))
+        let shown = try request.text("erases")
+        try waiting { try await roles.approve(asked, of: shown) }
+        let (_, erasure) = try followingErasure(progress) { () throws(AdminFailure) in
+            try waiting { try await roles.carryOut(asked) }
+        }
+        return .object(
+            [.init("id", .string(asked.id)), .init("erased", .string(shown))] + erasure.members
+        )
+    }
+
+    private func erasure(named request: AdminRequest) throws(AdminFailure) -> WaitingErasure {
+        let (roles, id) = (roles(request), try request.text("id"))
+        return try waiting { try await roles.erasure(id) }
+    }
+
+    private func show(
+        _ asked: WaitingErasure,
+        _ roles: RoleAdministration
+    ) throws(AdminFailure) -> AdminValue {
+        let others = try waiting { try await roles.secondPeople(for: asked.row) }
+        let who =
+            others.isEmpty
+            ? "there is no second person: from \(utc(milliseconds: asked.row.dueAt)) on, \(asked.row.asker) may run"
+            : "a second person runs"
+        let more: [AdminValue.Member] = [
+            .init("second_people", .array(others.map { .string($0) })),
+            .init(
+                "next",
+                .string("\(who): warbler approval approve \(asked.id) '\(asked.row.subject)'")
+            ),
+        ]
+        return .object(Self.members(of: asked) + more)
+    }
+
+    private static func members(of asked: WaitingErasure) -> [AdminValue.Member] {
+        [
+            .init("id", .string(asked.id)), .init("erases", .string(asked.row.subject)),
+            .init("state", asked.row.isApproved ? "approved, not finished" : "waits"),
+            .init("asked_by", .string(asked.row.asker)),
+            .init("asked", .string(utc(milliseconds: asked.row.askedAt))),
+            .init("expires", .string(utc(milliseconds: asked.row.expiresAt))),
+        ]
+    }
+}

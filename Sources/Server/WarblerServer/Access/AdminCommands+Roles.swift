@@ -1,0 +1,124 @@
+import AdminProtocol
+import Gateway
+import Homeserver
+
+/// What `permit` found.
+struct Permit: Sendable {
+    let role: Role
+    /// It is not done now, but asked for.
+    let waits: Bool
+}
+
+extension AdminRequest {
+    /// Who asks from their desk; nil on the local socket.
+    var person: String? {
+        if case .person(let userID, _) = caller { userID } else { nil }
+    }
+
+    /// The role that it would give to an account.
+    fileprivate var roleGiven: Role? {
+        if flag("admin") { return .owner }
+        // Groups may give what only an owner may.
+        return arguments["role"]?.string.flatMap { $0 == "groups" ? .owner : Role(name: $0) }
+    }
+}
+
+extension AdminFailure {
+    private static let deniedCode = "E-ACCESS-DENIED"
+    var isDenial: Bool { code == Self.deniedCode }
+    static func denied(_ reason: String) -> AdminFailure {
+        AdminFailure(code: deniedCode, message: reason)
+    }
+}
+
+/// Who may do what: the operator's words for `RoleAdministration`.
+extension AdminCommands {
+    func roles(_ request: AdminRequest) -> RoleAdministration {
+        RoleAdministration(gateway, by: request.person)
+    }
+
+    /// Throws unless somebody at their desk may, by the rows as they are now. It changes nothing.
+    func permit(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) -> Permit {
+        let roles = roles(request)
+        return try waiting {
+            // Who may not do it to anybody learns nothing about names.
+            var found = try await roles.require(rule.action)
+            if rule.action.changesAccount, let name = request.arguments["name"]?.string {
+                found = try await roles.require(
+                    rule.action,
+                    on: roles.holder(named: name),
+                    giving: request.roleGiven
+                )
+            }
+            return Permit(role: found.holder?.role ?? .person, waits: found.waits)
+        }
+    }
+
+    /// Before a command that lets its caller into an account.
+    func patronize(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) {
+        guard rule.opensAccount, request.person != nil else { return }
+        let (roles, name) = (roles(request), try request.text("name"))
+        let isNew = ["user.create", "user.invite"].contains(request.command)
+        try waiting { try await roles.patronize(name, by: rule.action, isNew: isNew) }
+    }
+
+    func giveRole(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+        let (roles, name) = (roles(request), try request.text("name"))
+        let role = try role(in: request)
+        return Self.value(of: try waiting { try await roles.give(role, to: name) })
+    }
+
+    /// Nil for `groups`.
+    private func role(in request: AdminRequest) throws(AdminFailure) -> Role? {
+        guard request.roleGiven != nil, !request.flag("admin") else {
+            let names = Role.allCases.map(\.name).joined(separator: ", ")
+            throw .badArgument("there is no such role, but: \(names); or groups")
+        }
+        return Role(name: try request.text("role"))
+    }
+
+    func listRoles() throws(AdminFailure) -> AdminValue {
+        let holders = try waiting { [gateway] in try await gateway.holders { $0 != .person } }
+        return ["roles": .array(holders.map(Self.value))]
+    }
+
+    private static func value(of holder: RoleHolder) -> AdminValue {
+        let row = holder.row
+        return [
+            "user_id": .string(holder.userID), "role": .string(holder.role.name),
+            "by_groups_of": row.provider.isEmpty ? .null : .string(row.provider),
+            "patrons": .string(row.patrons.joined(separator: " ")),
+            "note": holder.obstacle.map { .string($0.rawValue) } ?? .null,
+        ]
+    }
+
+    func explainAccess(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+        let (roles, who, name) = (
+            roles(request), try request.text("who"), try request.text("action")
+        )
+        guard let action = AccessAction(rawValue: name) ?? CommandRule.all[name]?.action else {
+            let names = AccessAction.allCases.map(\.rawValue).joined(separator: ", ")
+            throw .badArgument(
+                "that is no command, such as `user lock`, and none of the actions: \(names)"
+            )
+        }
+        if request.arguments["role"]?.string != nil { _ = try role(in: request) }
+        let (holder, verdict) = try waiting {
+            let holder = try await roles.holder(named: who)
+            if holder.userID != request.person { try await roles.require(.readAccess) }
+            var subject: RoleHolder?
+            if let on = request.arguments["on"]?.string {
+                subject = try await roles.holder(named: on)
+            }
+            let chats = action.grant == .accounts && holder.loggedInAnew.obstacle == nil
+            let asker: Access.Asker = chats ? .chatSession : .desk(holder)
+            return (holder, Access.decide(asker, action, on: subject, giving: request.roleGiven))
+        }
+        let answer: [AdminValue.Member] = [
+            .init("action", .string(action.rawValue)),
+            .init("may", .string(verdict.answer.rawValue)),
+            .init("because", .string(verdict.reason)),
+        ]
+        return .object(answer + (Self.value(of: holder).object ?? []))
+    }
+}
