@@ -23,9 +23,10 @@ package final class RoleBook: Sendable {
     /// Reads all accounts once, and hears of what changes.
     package func follow(_ service: ReadService) throws {
         service.feed.observe { [weak self] change in
+            guard let self else { return }
             switch change {
-            case .role(let user, let role): self?.known.withLock { $0.given[user] = role }
-            case .founder(let user): self?.known.withLock { _ = $0.founders.insert(user) }
+            case .role(let user, let role): known.withLock { $0.given[user] = role }
+            case .founder(let user): known.withLock { _ = $0.founders.insert(user) }
             default: break
             }
         }
