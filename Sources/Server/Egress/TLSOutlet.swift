@@ -37,7 +37,7 @@ package final class TLSOutlet: Sendable {
         channel = try ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .channelOption(
                 .tcpOption(.init(rawValue: TCP_USER_TIMEOUT)),
-                value: Int32(Self.patienceSeconds * 1_000)
+                value: Self.patienceSeconds * 1_000
             )
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {

@@ -26,6 +26,7 @@ package struct RemoveMedia: CommandPayload {
 
     package var scopes: [String] { [AwaitMedia.scope(of: userID)] }
     package var relieves: Bool { true }
+    package static var isUrgent: Bool { true }
 
     package func decide<Store, Keys>(
         in decider: inout Decider<Store, Keys>,

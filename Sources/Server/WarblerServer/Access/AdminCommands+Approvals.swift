@@ -1,6 +1,7 @@
 import AdminProtocol
 import Gateway
 import Homeserver
+import Threads
 
 /// Erasures that wait for a second person.
 extension AdminCommands {

@@ -8,11 +8,12 @@ extension AuditAct {
     /// Arguments that say nothing of anybody. What is in none of these lists is not recorded.
     private static let plain = [
         "admin", "erase", "force", "release", "keep_sessions", "provider", "role", "listener",
+        "edit",
         "line", "from", "names", "to", "words",
     ]
     /// What a command is about: the first that it has.
     private static let subjects = ["name", "room_id", "uri", "id", "who", "target", "file"]
-    private static let personal = ["subject", "address", "addresses", "networks"]
+    private static let sealed = ["subject", "address", "addresses", "networks"]
 
     /// What a command of `warbler` is in the record.
     init(_ request: AdminRequest, on server: String, role: String) {
@@ -31,7 +32,7 @@ extension AuditAct {
         details = Self.plain.compactMap { name in
             said(name).map { AuditDetail("with_\(name)", $0) }
         }
-        personal = Self.personal.compactMap { name in
+        personal = Self.sealed.compactMap { name in
             said(name).map { AuditDetail("with_\(name)", $0) }
         }
         guard let kind = Self.subjects.first(where: { said($0) != nil }), let about = said(kind)
