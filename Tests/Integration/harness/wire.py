@@ -130,6 +130,8 @@ class Connection:
             body = b""
         elif headers.get("transfer-encoding", "").lower() == "chunked":
             body = self._chunks()
+        elif "content-length" not in headers and headers.get("connection") == "close":
+            body, self.buffer = self.buffer + b"".join(iter(lambda: self.socket.recv(65536), b"")), b""
         else:
             body = self._exactly(int(headers.get("content-length", 0)))
         return Response(status, headers, body, headers.get("connection", "").lower() == "close")

@@ -235,6 +235,8 @@ struct StreamTests {
             #expect(await client.answer(9)?.status == "403")
             client.ask("GET", "/hello", 11)
             #expect(await client.answer(11)?.text == "hello")
+            client.ask("GET", "/stream/unknown/120000", 13)
+            #expect(await client.answer(13)?.body == TestServer.streamed(120_000))
             #expect(test.server.statistics.bodyBytesInFlight == 0)
             client.close()
         }

@@ -88,7 +88,7 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
         lingers: Bool = false
     ) {
         guard let channelContext else { return }
-        let keepsAlive = keepsAlive && !context.service.isDraining
+        let keepsAlive = keepsAlive && !context.service.isDraining && !response.isOpenEnded
         let body = response.allowsBody && method != .head ? response.bodyCount : 0
         let first = response.source == nil ? min(body, Self.chunkBytes) : 0
         var buffer = ResponseWriter.head(
@@ -105,7 +105,7 @@ extension HTTP1Connection: ExchangeCarrier, Flushable {
         }
         bump(context.counters.bytesSent, by: buffer.readableBytes)
         since = context.wheel.tick
-        guard body == first else {
+        guard body == first, !response.isOpenEnded || method == .head else {
             channelContext.write(wrapOutboundOut(buffer), promise: nil)
             stage = .writing(
                 Outflow(

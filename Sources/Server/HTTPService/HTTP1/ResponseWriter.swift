@@ -20,7 +20,7 @@ enum ResponseWriter {
         writeStatusLine(response.status, to: &buffer)
         buffer.writeBytes(fixedFields)
         for header in response.headers { FieldWriter.write(header, to: &buffer) }
-        if response.allowsBody {
+        if response.allowsBody, !response.isOpenEnded {
             buffer.writeStaticString("Content-Length: ")
             buffer.writeString(String(response.bodyCount))
             buffer.writeStaticString("\r\n")

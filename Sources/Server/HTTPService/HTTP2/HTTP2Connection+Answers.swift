@@ -94,7 +94,9 @@ extension HTTP2Connection: ExchangeCarrier, Flushable {
         _ id: HTTP2StreamID,
         hasMore: Bool
     ) {
-        let hasBody = response.allowsBody && method != .head && response.bodyCount > 0
+        let hasBody =
+            response.allowsBody && method != .head
+            && (response.bodyCount > 0 || response.isOpenEnded)
         let headers = HTTP2Head.headers(response, context)
         write(.headers(.init(headers: headers, endStream: !hasBody)), id)
         let isPrompt = response.source == nil && response.body.count <= Self.promptBytes
@@ -118,7 +120,11 @@ extension HTTP2Connection: ExchangeCarrier, Flushable {
                 stream.pieces = AnswerPieces(source, of: exchange) { [weak self, weak stream] in
                     guard let self, let stream, stream.isAwaited else { return }
                     guard streams[stream.id] === stream else { return }
+                    // It was not the client that took its time.
+                    let stall = settings.writeStallMilliseconds
+                    stream.pace = Pace(grace: stall, stall: stall, context)
                     pump(stream)
+                    armTimeout(stream)
                 }
             }
             return pump(stream)

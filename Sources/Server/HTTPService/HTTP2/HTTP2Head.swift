@@ -110,7 +110,7 @@ struct HTTP2Head {
                 value: FieldWriter.sanitized(header.value)
             )
         }
-        if response.allowsBody {
+        if response.allowsBody, !response.isOpenEnded {
             headers.add(
                 name: "content-length",
                 value: String(response.bodyCount),

@@ -3,13 +3,14 @@ package struct BodySource: Sendable {
     /// Takes the next bytes, from any thread; nil where there are none to be had, which cuts the answer off.
     package typealias Take = @Sendable ([UInt8]?) -> Void
 
-    /// Bytes of the whole body.
-    package let count: Int
+    /// Bytes of the whole body. Nil where nobody knows yet: an empty piece ends it, and over HTTP/1 its connection.
+    /// Such a body must say itself whether it is whole.
+    package let count: Int?
     /// Has the next piece made: called again only once that was taken. Must not block.
     package let next: @Sendable (@escaping Take) -> Void
 
-    package init(count: Int, next: @escaping @Sendable (@escaping Take) -> Void) {
-        precondition(count >= 0, "a body has a length")
+    package init(count: Int?, next: @escaping @Sendable (@escaping Take) -> Void) {
+        precondition(count ?? 0 >= 0, "a body has a length")
         self.count = count
         self.next = next
     }
@@ -32,7 +33,7 @@ final class AnswerPieces {
         self.source = source
         self.exchange = exchange
         self.goOn = goOn
-        left = source.count
+        left = source.count ?? .max
         exchange.onPiece = { [weak self] in self?.came($0) }
         ask()
     }
@@ -61,6 +62,8 @@ final class AnswerPieces {
         if let piece, !piece.isEmpty, piece.count <= left {
             left -= piece.count
             ready = piece
+        } else if piece == [], source.count == nil {
+            (left, ready) = (0, [])
         } else {
             isBroken = true
         }

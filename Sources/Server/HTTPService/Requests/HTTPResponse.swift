@@ -41,6 +41,9 @@ package struct HTTPResponse: Sendable {
     /// Bytes of the body, whether or not they are there yet.
     package var bodyCount: Int { source?.count ?? body.count }
 
+    /// Whether its length is known only at its end.
+    var isOpenEnded: Bool { source.map { $0.count == nil } ?? false }
+
     /// A JSON answer; `body` is sent as it is.
     package init(status: Int = 200, json body: [UInt8]) {
         self.init(status: status, headers: HTTPResponse.jsonHeaders, body: body)

@@ -51,6 +51,9 @@ package struct IPAddress: Hashable, Sendable, CustomStringConvertible {
         self.init(address)
     }
 
+    /// The IPv6 form as one number.
+    package var number: UInt128 { UInt128(high) << 64 | UInt128(low) }
+
     package var isIPv4: Bool { high == 0 && low >> 32 == 0xffff }
 
     package var isLoopback: Bool {

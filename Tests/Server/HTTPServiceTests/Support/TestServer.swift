@@ -223,12 +223,12 @@ final class TestServer: Sendable {
                 responder.respond(HTTPResponse(status: 403))
             }
         )
-        // So many bytes, of which so many are there.
+        // So many bytes, of which so many are there. A word instead: nobody knows how many.
         router.add(
             .get,
             "/stream/{bytes}/{made}",
             HTTPRoute { request, responder in
-                let (count, made) = (Int(request.parameters[0])!, Int(request.parameters[1])!)
+                let (count, made) = (Int(request.parameters[0]), Int(request.parameters[1])!)
                 let sent = Mutex(0)
                 let source = BodySource(count: count) { take in
                     DispatchQueue.global().async {
@@ -237,7 +237,7 @@ final class TestServer: Sendable {
                             sent += piece.count
                             return piece
                         }
-                        take(piece.isEmpty ? nil : Array(piece))
+                        take(piece.isEmpty && count != nil ? nil : Array(piece))
                     }
                 }
                 responder.respond(HTTPResponse(headers: [], source: source))
