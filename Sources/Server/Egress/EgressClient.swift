@@ -37,6 +37,11 @@ package struct EgressRequest: Sendable {
     package var headers: [(name: String, value: String)] = []
     /// Whoever runs this server named the host: it may be inside, also without TLS.
     package var mayBeInside = false
+    /// Takes the body of an answer with 200 as it comes, which is then not kept. Such a call lasts as long as the other
+    /// side says something within each time-out.
+    package var hear: (@Sendable ([UInt8]) -> Void)?
+    /// Called once the request has left: what fails before that has done nothing there.
+    package var whenSent: (@Sendable () -> Void)?
 
     package init(_ method: Method, _ url: EgressURL) {
         self.method = method
@@ -54,6 +59,8 @@ package final class EgressClient: Sendable {
         /// For the whole call.
         package var timeoutMilliseconds = 8_000
         package var answerBytesMax = 64 << 10
+        /// Certificates as PEM that are trusted in the place of the system's.
+        package var authorities: [UInt8]?
         /// All addresses of a name. Blocks.
         package var resolve: @Sendable (String) -> [EgressAddress] = { EgressClient.lookUp($0) }
         package init() {}
@@ -88,7 +95,11 @@ package final class EgressClient: Sendable {
     private func context() throws -> NIOSSLContext {
         try tls.withLock { tls in
             if let tls { return tls }
-            let made = try NIOSSLContext(configuration: .makeClientConfiguration())
+            var configuration = TLSConfiguration.makeClientConfiguration()
+            if let own = settings.authorities {
+                configuration.trustRoots = .certificates(try NIOSSLCertificate.fromPEMBytes(own))
+            }
+            let made = try NIOSSLContext(configuration: configuration)
             tls = made
             return made
         }
@@ -117,8 +128,9 @@ package final class EgressClient: Sendable {
         let url = request.url
         let call = EgressCall(done)
         let loop = group.next()
-        let deadline = loop.scheduleTask(in: .milliseconds(Int64(settings.timeoutMilliseconds))) {
-            call.end(.failure(.timedOut))
+        let patience = TimeAmount.milliseconds(Int64(settings.timeoutMilliseconds))
+        let deadline = loop.scheduleRepeatedTask(initialDelay: patience, delay: patience) { _ in
+            if !call.wasHeard.exchange(false, ordering: .relaxed) { call.end(.failure(.timedOut)) }
         }
         call.whenOver { deadline.cancel() }
         let isSlow = known.withLock { $0[url.host]?.wasSlow == true }
@@ -182,11 +194,7 @@ package final class EgressClient: Sendable {
                 channel.eventLoop.makeCompletedFuture {
                     let pipeline = channel.pipeline.syncOperations
                     if let tls {
-                        // A certificate may be for an address, which no greeting names.
-                        let name = EgressAddress(url.host) == nil ? url.host : nil
-                        try pipeline.addHandler(
-                            NIOSSLClientHandler(context: tls, serverHostname: name)
-                        )
+                        try pipeline.addHandler(NIOSSLClientHandler.calling(url.host, with: tls))
                     }
                     try pipeline.addHTTPClientHandlers()
                     try pipeline.addHandler(
@@ -244,6 +252,8 @@ private final class EgressCall: Sendable {
     }
 
     private let state: Mutex<State>
+    /// Whether a piece was passed on since somebody last looked.
+    let wasHeard = Atomic(false)
 
     init(_ done: @escaping EgressClient.Done) { state = Mutex(State(done: done)) }
 
@@ -277,6 +287,7 @@ private final class AskingHandler: ChannelInboundHandler {
     private let call: EgressCall
     private let answerBytesMax: Int
     private var status = 0
+    private var received = 0
     private var body: [UInt8] = []
 
     init(_ request: EgressRequest, _ call: EgressCall, answerBytesMax: Int) {
@@ -301,7 +312,9 @@ private final class AskingHandler: ChannelInboundHandler {
         } else {
             context.write(wrapOutboundOut(.head(head)), promise: nil)
         }
-        context.writeAndFlush(wrapOutboundOut(.end(nil)), promise: nil)
+        context.writeAndFlush(wrapOutboundOut(.end(nil))).whenSuccess { [request] in
+            request.whenSent?()
+        }
         context.fireChannelActive()
     }
 
@@ -309,10 +322,14 @@ private final class AskingHandler: ChannelInboundHandler {
         switch unwrapInboundIn(data) {
         case .head(let head): status = Int(head.status.code)
         case .body(let part):
-            guard body.count + part.readableBytes <= answerBytesMax else {
-                return call.end(.failure(.tooLarge))
+            received += part.readableBytes
+            guard received <= answerBytesMax else { return call.end(.failure(.tooLarge)) }
+            if status == 200, let hear = request.hear {
+                call.wasHeard.store(true, ordering: .relaxed)
+                hear(Array(part.readableBytesView))
+            } else {
+                body += part.readableBytesView
             }
-            body += part.readableBytesView
         case .end: call.end(.success(EgressAnswer(status: status, body: body)))
         }
     }
