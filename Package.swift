@@ -269,7 +269,7 @@ let package = Package(
             dependencies: [
                 "AuditLog", "AuditTrail",
                 "AdminProtocol", "Backups", "Configuration", "Encryption", "KeyFiles",
-                "Observability", "Primitives", "Threads", arguments,
+                "Observability", "Primitives", "Threads", "Egress", arguments,
             ],
             path: "Sources/Tools/WarblerCLI",
             swiftSettings: settings

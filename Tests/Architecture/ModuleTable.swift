@@ -209,7 +209,7 @@ enum ModuleTable {
             [
                 "AuditLog", "AuditTrail",
                 "AdminProtocol", "Backups", "Configuration", "Encryption", "KeyFiles",
-                "Observability", "Primitives", "Threads", "ArgumentParser",
+                "Observability", "Primitives", "Threads", "Egress", "ArgumentParser",
             ]
         ),
         // Effectful modules run in it, and it must not do what they do: a seed decides everything.

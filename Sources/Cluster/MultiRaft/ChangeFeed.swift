@@ -192,6 +192,7 @@ extension Change {
         case .keysDestroyed, .tokensVoided, .deactivated, .locked, .media, .user(_, .memberships):
             true
         case .role, .founder: true
+        case .list, .listTrial: true
         default: false
         }
     }
@@ -322,6 +323,7 @@ extension ChangeFeed {
                 // Whoever waits with a token that is void now must be told.
                 guard let id = subscriptionIDs[userID] else { break }
                 ring(subscription: id, &woken)
+            case .list, .listTrial: break
             case .messagesDropped(let count): messagesDropped += count
             case .outbox, .keyBlock, .keysDestroyed, .media, .role, .founder: break
             }

@@ -21,6 +21,9 @@ package enum Change: Sendable, Hashable {
     /// It is locked for another reason than before, or open again.
     case locked(userID: String)
     case outbox(target: PartitionID, sequence: UInt64, message: [UInt8])
+    /// From where some may come, for good or on trial.
+    indirect case list(AccessList)
+    indirect case listTrial(ListTrial)
     case keyBlock
     case keysDestroyed([UInt64])
     /// An uploaded file came, is gone, or may not be had.

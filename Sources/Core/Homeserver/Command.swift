@@ -89,6 +89,11 @@ package struct Command: Hashable, Sendable {
         case acknowledgeOutbox(AcknowledgeOutbox)
         // The cluster
         case changeNode(ChangeNode)
+        case changeList(ChangeList)
+        case confirmList(ConfirmList)
+        case approveDeskCode(ApproveDeskCode)
+        case openDeskLogin(OpenDeskLogin)
+        case closeDeskLogin(CloseDeskLogin)
         case setJoinToken(SetJoinToken)
         case setBackupPlan(SetBackupPlan)
         case recordDrill(RecordDrill)
@@ -159,6 +164,11 @@ extension Command.Action {
         case .deliverMessage(let command): command
         case .acknowledgeOutbox(let command): command
         case .changeNode(let command): command
+        case .changeList(let command): command
+        case .confirmList(let command): command
+        case .approveDeskCode(let command): command
+        case .openDeskLogin(let command): command
+        case .closeDeskLogin(let command): command
         case .setJoinToken(let command): command
         case .setBackupPlan(let command): command
         case .recordDrill(let command): command
@@ -235,6 +245,11 @@ extension Command.Action {
         case AcknowledgeOutbox.kind:
             self = .acknowledgeOutbox(try .read(version, from: &reader))
         case ChangeNode.kind: self = .changeNode(try .read(version, from: &reader))
+        case ChangeList.kind: self = .changeList(try .read(version, from: &reader))
+        case ConfirmList.kind: self = .confirmList(try .read(version, from: &reader))
+        case ApproveDeskCode.kind: self = .approveDeskCode(try .read(version, from: &reader))
+        case OpenDeskLogin.kind: self = .openDeskLogin(try .read(version, from: &reader))
+        case CloseDeskLogin.kind: self = .closeDeskLogin(try .read(version, from: &reader))
         case SetJoinToken.kind: self = .setJoinToken(try .read(version, from: &reader))
         case SetBackupPlan.kind: self = .setBackupPlan(try .read(version, from: &reader))
         case RecordDrill.kind: self = .recordDrill(try .read(version, from: &reader))

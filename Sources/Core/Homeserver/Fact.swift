@@ -74,6 +74,10 @@ package enum Fact: Sendable, Hashable {
     case keysRestated(KeysRestated)
     // The cluster
     case nodeChanged(NodeChanged)
+    case accessListSet(AccessListSet)
+    case listTrialSet(ListTrialSet)
+    case deskCodeSet(DeskCodeSet)
+    case deskLoginsSet(DeskLoginsSet)
     case joinTokenSet(JoinTokenSet)
     case backupPlanSet(BackupPlanSet)
     case backupDrilled(BackupDrilled)
@@ -147,6 +151,10 @@ package enum Fact: Sendable, Hashable {
         case .keyLogBegun(let fact): fact
         case .keysRestated(let fact): fact
         case .nodeChanged(let fact): fact
+        case .accessListSet(let fact): fact
+        case .listTrialSet(let fact): fact
+        case .deskCodeSet(let fact): fact
+        case .deskLoginsSet(let fact): fact
         case .joinTokenSet(let fact): fact
         case .backupPlanSet(let fact): fact
         case .backupDrilled(let fact): fact
@@ -233,6 +241,10 @@ package enum Fact: Sendable, Hashable {
         case KeyLogBegun.kind: self = .keyLogBegun(try read(version, &reader))
         case KeysRestated.kind: self = .keysRestated(try read(version, &reader))
         case NodeChanged.kind: self = .nodeChanged(try read(version, &reader))
+        case AccessListSet.kind: self = .accessListSet(try read(version, &reader))
+        case ListTrialSet.kind: self = .listTrialSet(try read(version, &reader))
+        case DeskCodeSet.kind: self = .deskCodeSet(try read(version, &reader))
+        case DeskLoginsSet.kind: self = .deskLoginsSet(try read(version, &reader))
         case JoinTokenSet.kind: self = .joinTokenSet(try read(version, &reader))
         case BackupPlanSet.kind: self = .backupPlanSet(try read(version, &reader))
         case BackupDrilled.kind: self = .backupDrilled(try read(version, &reader))

@@ -33,6 +33,7 @@ extension Endpoint {
 
     private static let oauth: [Endpoint] = [
         authMetadata, openIDConfiguration, openIDKeys, registerClient, oauthToken, revokeToken,
+        deviceAuthorization, deskPage,
     ]
 
     private static let pages: [Endpoint] = [

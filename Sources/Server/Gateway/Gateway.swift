@@ -24,6 +24,8 @@ package final class Gateway: Sendable {
     let interactive: InteractiveSessions
     let renewable: RenewableTokens
     let oauth: OAuthService
+    let deviceGrant: DeviceGrant
+    let listBook = ListBook()
     let providers: OpenIDClients
     /// Nil where no directory knows anybody.
     package let directory: LDAPDirectory?
@@ -73,6 +75,7 @@ package final class Gateway: Sendable {
         interactive = InteractiveSessions(key: node.tokenKey)
         renewable = RenewableTokens(key: node.tokenKey)
         oauth = OAuthService(key: node.tokenKey)
+        deviceGrant = DeviceGrant(key: node.tokenKey, incarnation: reading.settings.incarnation)
         providers = OpenIDClients(settings.openIDProviders, time: node.milliseconds)
         directory = settings.directory.map { LDAPDirectory($0) }
         networks = NetworkNames(key: node.tokenKey)
@@ -120,6 +123,7 @@ package final class Gateway: Sendable {
         )
         let news = MediaNews(alarms)
         mediaNews = news
+        do { try listBook.follow(reading) } catch { report(error, "lists") }
         reading.whenMediaChanges { news.tell($0) }
         reading.whenTokensEnd { [sessions, syncs] user, devices in
             sessions.remove(user, devices: devices)
@@ -191,7 +195,7 @@ package final class Gateway: Sendable {
     package var requestsUnderWay: Int { underWay.load(ordering: .relaxed) }
 
     /// Milliseconds since 1970, for all that other nodes compare as well.
-    var time: UInt64 { node.milliseconds() }
+    package var time: UInt64 { node.milliseconds() }
 
     // MARK: One request
 
@@ -208,7 +212,9 @@ package final class Gateway: Sendable {
             bodyBytesMax: bodyBytesMax,
             admit: { [self] request in
                 // Nobody's megabyte is read before it is known that they might be somebody.
-                guard asksForToken(endpoint), token(of: request) == nil else { return nil }
+                guard asksForToken(endpoint), token(of: request) == nil,
+                    admits(request, to: endpoint)
+                else { return nil }
                 return response(to: missingToken(in: request))
             },
             streamsBody: endpoint.body == .upload,
@@ -228,6 +234,10 @@ package final class Gateway: Sendable {
     }
 
     private func handle(_ request: HTTPRequest, _ endpoint: Endpoint, _ responder: Responder) {
+        guard admits(request, to: endpoint) else {
+            let call = Call(gateway: self, request: request, authenticated: nil)
+            return refuseLate(.notFromHere, endpoint, call, responder)
+        }
         guard asksForToken(endpoint) else {
             begin(
                 endpoint,
@@ -240,10 +250,7 @@ package final class Gateway: Sendable {
             guard let token = token(of: request) else { throw missingToken(in: request) }
             let mac = try mac(of: token)
             let known = sessions.session(of: mac.digest)
-            let hasEnded = mac.lease.map { $0.endsAt <= time } ?? false
             if let session = known, remembered.isFresh(mac.partition) {
-                // The device is still there, with its keys and what waits for it.
-                guard !hasEnded else { throw MatrixError.unknownToken(softLogout: true) }
                 let caller = Call.Authenticated(session: session, mac: mac)
                 begin(
                     endpoint,
@@ -260,7 +267,6 @@ package final class Gateway: Sendable {
                 // Also the rows may still know a token that was revoked elsewhere.
                 let session = try await confirmed(mac)
                 if isGuess { limiter.giveBack(.unknownToken, address) }
-                if hasEnded { throw MatrixError.unknownToken(softLogout: true) }
                 let caller = Call.Authenticated(session: session, mac: mac)
                 begin(
                     endpoint,
@@ -275,6 +281,17 @@ package final class Gateway: Sendable {
     }
 
     private func begin(_ endpoint: Endpoint, _ call: Call, _ responder: Responder) {
+        if let known = call.authenticated {
+            guard
+                admits(call.request.remoteAddress, as: role(of: known.session.userID), at: .client)
+            else {
+                return refuseLate(.notFromHere, endpoint, call, responder)
+            }
+            // The device is still there, with its keys and what waits for it.
+            if let lease = known.mac.lease, lease.endsAt <= time {
+                return responder.respond(response(to: .unknownToken(softLogout: true)))
+            }
+        }
         let caller =
             call.authenticated?.session.userID ?? call.request.remoteAddress.network.description
         let explain = endpoint.work.explanation(call) ?? response
@@ -286,7 +303,7 @@ package final class Gateway: Sendable {
         }
         if let session = call.authenticated?.session {
             guard !session.isLocked || endpoint.isOpenToLocked else {
-                return refuseLocked(endpoint, call, responder)
+                return refuseLate(.locked, endpoint, call, responder)
             }
             lastSeen.note(
                 session,
@@ -336,12 +353,13 @@ package final class Gateway: Sendable {
         _ responder: Responder
     ) {
         let response = explain(error)
+        if error == .notFromHere {
+            return responder.respond(response, after: Self.refusalMilliseconds)
+        }
         guard error.status == 429,
             let pause = limiter.take(.refused, caller, now: monotonicMilliseconds())
         else { return responder.respond(response) }
-        responder.onDeadline(afterMilliseconds: Int(min(pause, 1_000))) {
-            responder.respond(response)
-        }
+        responder.respond(response, after: Int(min(pause, 1_000)))
     }
 
     /// Runs `body` on the request threads and answers what it returns or throws; nothing where it
@@ -434,16 +452,6 @@ package final class Gateway: Sendable {
 
     func giveBack(_ costs: some Sequence<Cost>) {
         for cost in costs { limiter.giveBack(cost.kind, cost.principal) }
-    }
-
-    /// Somebody who is locked learns it late: clients ask again at once, and a sync as soon as it is answered.
-    private func refuseLocked(_ endpoint: Endpoint, _ call: Call, _ responder: Responder) {
-        let asked = endpoint.isSync ? call.request.query("timeout").flatMap { Int($0) } ?? 0 : 0
-        let most = Int(settings.limits.longPollMilliseconds)
-        let pause = endpoint.isSync ? min(max(asked, 10_000), most) : 1_000
-        responder.onDeadline(afterMilliseconds: pause) { [self] in
-            responder.respond(response(to: .locked))
-        }
     }
 
     // MARK: Errors

@@ -126,9 +126,9 @@ final class FrontDoor: Sendable {
     }
 
     /// The API is there: `add` brings its routes.
-    func open(_ add: (inout Router<HTTPRoute>) -> Void) {
+    func open(_ gateway: Gateway, _ add: (inout Router<HTTPRoute>) -> Void) {
         var router = Router<HTTPRoute>()
-        probes.addRoutes(to: &router)
+        probes.addRoutes(to: &router, behind: gateway)
         add(&router)
         server.serve(router)
     }
@@ -175,7 +175,8 @@ private struct Probes: Sendable {
     let metrics: Metrics
     let audience: Configuration.MetricsAudience
 
-    func addRoutes(to router: inout Router<HTTPRoute>) {
+    /// - Parameter gateway: nil while the log is replayed, and no list is known.
+    func addRoutes(to router: inout Router<HTTPRoute>, behind gateway: Gateway? = nil) {
         let (health, metrics, audience) = (self.health, self.metrics, self.audience)
         router.add(
             .get,
@@ -209,6 +210,9 @@ private struct Probes: Sendable {
                         HTTPResponse(status: 404, json: HTTPFault.unknownPath.matrixErrorBody)
                     )
                     return
+                }
+                if let gateway, !gateway.admits(request.remoteAddress, as: nil, at: .metrics) {
+                    return gateway.turnAway(responder)
                 }
                 var response = HTTPResponse(
                     status: 200,

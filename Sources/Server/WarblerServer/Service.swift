@@ -221,8 +221,9 @@ final class Service: Sendable {
         keeper.start(gateway)
         shipper.start()
         directory?.start()
-        door.open { [mode] router in
+        door.open(gateway) { [mode] router in
             gateway.addRoutes(to: &router)
+            adminDoor.desks(at: gateway).add(to: &router)
             if mode.isBench {
                 AppendRoute(node).add(to: &router)
                 MembersRoute(gateway).add(to: &router)

@@ -63,6 +63,11 @@ package enum Table: UInt8, Sendable, CaseIterable {
     case restoration = 0x54
     case role = 0xA0
     case erasure = 0xA1
+    case accessList = 0xA8
+    case listTrial = 0xA9
+    case deskCode = 0xAA
+    // Logins of `warbler`, with the accounts
+    case deskLogins = 0xAB
     // The log by itself
     case record = 0x60
     // Keys of devices, and what they say to each other: accounts, then rooms

@@ -34,7 +34,7 @@ struct NodeOptions: ParsableArguments {
         if let path = socket ?? environmentValue("WARBLER_SOCKET") { return path }
         guard let file = configurationFile else {
             throw Outcome.fail(
-                "no node is named: give --socket PATH or --config FILE",
+                "no node is named: give --socket PATH or --config FILE, or `warbler login SERVER`",
                 Outcome.usage
             )
         }
@@ -46,10 +46,29 @@ struct NodeOptions: ParsableArguments {
         }
     }
 
+    /// They name a node of this machine.
+    static let variables = ["WARBLER_SOCKET", "WARBLER_CONFIG"]
+
+    /// Where commands go; nil for the node of this machine. The first time, a server is named on standard error.
+    func login() throws -> RemoteLogin? {
+        guard socket == nil, config == nil,
+            Self.variables.allSatisfy({ environmentValue($0) == nil })
+        else { return nil }
+        return try Self.chosen.get()
+    }
+
+    /// Read once: a login in another terminal does not send the rest of this command elsewhere.
+    private static let chosen = Result<RemoteLogin?, any Error> {
+        let login = try RemoteLogin.current()
+        if let login { Terminal.note("At \(login.server.address) as \(login.person).\n") }
+        return login
+    }
+
     /// Asks the node and waits for its answer.
     func call(_ command: String, _ arguments: AdminValue = .object([])) throws -> AdminValue {
-        let path = try socketPath()
         let request = AdminRequest(command: command, arguments: arguments)
+        if let login = try login() { return try call(request, by: login) }
+        let path = try socketPath()
         let progress = ProgressLine(isShown: !json)
         do throws(AdminClient.Problem) {
             let result = try AdminClient(socketPath: path).call(request) { progress.show($0) }
@@ -59,6 +78,14 @@ struct NodeOptions: ParsableArguments {
             progress.end()
             throw outcome(of: error, at: path)
         }
+    }
+
+    private func call(_ request: AdminRequest, by login: RemoteLogin) throws -> AdminValue {
+        let progress = ProgressLine(isShown: !json)
+        do throws(RemoteServer.Problem) {
+            defer { progress.end() }
+            return try login.server.call(request, token: login.token) { progress.show($0) }
+        } catch { throw login.server.outcome(of: error, json: json) }
     }
 
     /// Waits for a node that starts again to serve: it folds its log, which takes as long as it takes.
@@ -93,6 +120,7 @@ struct NodeOptions: ParsableArguments {
         _ command: String,
         _ arguments: AdminValue = .object([])
     ) throws -> AdminValue {
+        guard try login() == nil else { return try call(command, arguments) }
         let path = try socketPath()
         let request = AdminRequest(command: command, arguments: arguments)
         let progress = ProgressLine(isShown: !json)
@@ -123,15 +151,8 @@ struct NodeOptions: ParsableArguments {
                 error.number == EACCES
                 ? "; only the user that runs it, and root, may" : "; is the node running?"
             return Outcome.fail("no node answers: \(error)\(hint)", Outcome.unreachable)
-        case .interrupted(let why):
-            return Outcome.fail(
-                "the answer broke off, so the outcome is unknown: \(why)",
-                Outcome.interrupted
-            )
-        case .refused(let failure):
-            let hint = failure.code.hasPrefix("E-") ? " (warbler explain \(failure.code))" : ""
-            if json { Terminal.show(AdminReply.failure(failure).line) }
-            return Outcome.fail("\(failure.message) [\(failure.code)]\(hint)", Outcome.refused)
+        case .interrupted(let why): return Outcome.brokeOff(why)
+        case .refused(let failure): return Outcome.refusal(failure, json: json)
         }
     }
 

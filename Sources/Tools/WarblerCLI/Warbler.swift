@@ -1,15 +1,17 @@
+import AdminProtocol
 import ArgumentParser
 
 /// The command line of a running node. Everything but `explain` and `config` is asked of the
-/// daemon over its local socket; this program opens no data itself.
+/// daemon over its local socket, or after `warbler login` over HTTPS; this program opens no data itself.
 @main
 struct Warbler: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "warbler",
         abstract: "Looks after a Warbler node.",
         discussion: """
-            The node is found by --socket, by $WARBLER_SOCKET, or by the configuration file: \
-            --config, $WARBLER_CONFIG, /etc/warbler/warbler.yaml for root and \
+            A command goes to the first of these, and never to another: the node of this machine that is named by \
+            --socket, $WARBLER_SOCKET, --config or $WARBLER_CONFIG; the server of `warbler login`, until \
+            `warbler logout`; the node of /etc/warbler/warbler.yaml for root, and of \
             ~/.config/warbler/warbler.yaml for others.
 
             Exit status: 0 done; 1 refused or failed; 2 done, and something is wrong with the \
@@ -17,6 +19,7 @@ struct Warbler: ParsableCommand {
             is unknown; 78 the configuration has errors.
             """,
         subcommands: [
+            LoginCommand.self, LogoutCommand.self,
             UserCommands.self, ReportCommands.self, MediaCommands.self, DirectoryCommands.self,
             AuditCommands.self, StatusCommand.self,
             ClusterCommands.self,
@@ -39,5 +42,20 @@ enum Outcome {
     static func fail(_ message: String, _ status: ExitCode) -> ExitCode {
         Terminal.complain(message)
         return status
+    }
+
+    static func brokeOff(_ why: String) -> ExitCode {
+        fail("the answer broke off, so the outcome is unknown: \(why)", interrupted)
+    }
+
+    static func refusal(_ failure: AdminFailure, json: Bool) -> ExitCode {
+        let hint = failure.code.hasPrefix("E-") ? " (warbler explain \(failure.code))" : ""
+        if json { Terminal.show(AdminReply.failure(failure).line) }
+        // No server rewrites the terminal of who asks it.
+        let lines = "\(failure.message) [\(failure.code)]\(hint)".split(separator: "\n")
+        return fail(
+            lines.map { Report.oneLine(.string(String($0))) }.joined(separator: "\n"),
+            refused
+        )
     }
 }

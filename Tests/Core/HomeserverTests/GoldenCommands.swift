@@ -25,7 +25,8 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
 
     var description: String { String("\(action)".prefix { $0 != "(" }) }
 
-    static let all: [GoldenCommand] = rooms + accounts + directory + partitions
+    static let all: [GoldenCommand] =
+        rooms + GoldenDesks.commands + accounts + directory + partitions
 
     /// What earlier releases write, and what this one reads in it.
     static let earlier: [GoldenCommand] = [

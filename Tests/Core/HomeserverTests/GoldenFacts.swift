@@ -68,7 +68,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         timestamp: time
     )
 
-    static let all: [GoldenFact] = rooms + accounts + directory + partitions
+    static let all: [GoldenFact] = rooms + GoldenDesks.facts + accounts + directory + partitions
 
     private static let rooms: [GoldenFact] = [
         GoldenFact(

@@ -38,6 +38,13 @@ struct GoldenRowTests {
         #expect(throws: DecodeError.trailingBytes(1)) { try R(bytes(golden) + [0]) }
     }
 
+    @Test("Rows of lists, and of logins of the command line")
+    func desks() throws {
+        try check(GoldenDesks.list, "01" + GoldenDesks.listHex)
+        try check(GoldenDesks.trial, "01" + GoldenDesks.trialHex)
+        try check(GoldenDesks.approval, "01" + GoldenDesks.approvalHex)
+    }
+
     @Test("Rows of a partition itself")
     func partition() throws {
         try check(

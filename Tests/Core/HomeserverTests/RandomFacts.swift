@@ -480,6 +480,7 @@ struct RandomFacts {
         case 3...4:
             sent[target, default: 0] += 1
             return .outboxQueued(OutboxQueued(target: target, message: sealed()))
+        case 5 where below(2) == 0: return one(of: GoldenDesks.facts).fact
         case 5:
             return .outboxReceived(
                 OutboxReceived(source: target, sequence: generator.next() >> 8)

@@ -32,6 +32,7 @@ package struct AccountDeactivated: FactPayload {
         rows.put(rows.keys.account(userID), row)
         rows.delete(rows.keys.profile(userID))
         rows.delete(rows.keys.spentCodes(userID))
+        rows.delete(rows.keys.deskLogins(userID))
         rows.delete(rows.keys.factors(userID))
         rows.note(.deactivated(userID: userID))
     }

@@ -76,6 +76,7 @@ package struct AccountLocked: FactPayload {
 
     package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
         try rows.change(rows.keys.account(userID)) { $0.locks = locks }
+        if !locks.isEmpty { rows.delete(rows.keys.deskLogins(userID)) }
         rows.note(.locked(userID: userID))
     }
 }

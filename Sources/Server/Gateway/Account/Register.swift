@@ -140,6 +140,7 @@ extension Call {
 
     /// The ID of an account to be. Capital letters are made small.
     func newUser(_ localpart: String) throws(MatrixError) -> String {
+        try admit(.person)
         let server = ServerName(trusted: settings.serverName)
         guard let user = UserID(new: localpart.lowercased(), on: server) else {
             throw MatrixError(

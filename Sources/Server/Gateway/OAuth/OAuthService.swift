@@ -67,6 +67,7 @@ extension Endpoint.Work {
             }
         } refuse: { call, error in
             switch error.code {
+            case .forbidden where error == .notFromHere: call.gateway.response(to: error)
             // What ended for good, and nothing else: clients delete their keys on it.
             case .unknownToken, .userDeactivated, .forbidden:
                 HTTPResponse(OAuthRefusal(.invalidGrant, error.message))

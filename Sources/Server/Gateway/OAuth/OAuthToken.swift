@@ -18,6 +18,8 @@ extension Endpoint {
             let fields = try OAuthFields(call.request.formItems)
             switch try fields.need("grant_type") {
             case "authorization_code": return try await call.tokens(forCodeIn: fields)
+            case "urn:ietf:params:oauth:grant-type:device_code":
+                return try await call.deskToken(fields)
             case "refresh_token":
                 // Whichever client it is: to refuse the wrong one would cost the right one its keys.
                 let tokens = try await call.gateway.renewed(try fields.need("refresh_token"))

@@ -15,6 +15,7 @@ extension Endpoint {
         body: .filter,
         work: .oauth { call in
             let text = try OAuthFields(call.request.formItems).need("token")
+            try await call.closeDeskLogin(text)
             let gateway = call.gateway
             let known =
                 gateway.renewable(text, .refresh).map { ($0.mac, $0.partition) }

@@ -156,6 +156,10 @@ enum PageProblem: Error, Sendable {
     case stale
     case busy
     case locked
+    /// A list keeps them out.
+    case notFromHere
+    /// They would give commands, and may only chat.
+    case noRole
     /// A link that is over, or was used.
     case linkIsOver
     /// What a client did wrong, in English.
@@ -168,6 +172,8 @@ enum PageProblem: Error, Sendable {
             case .stale: "<p>\(words.stale)</p>"
             case .busy: "<p>\(words.busy)</p>"
             case .locked: "<p>\(words.locked)</p>"
+            case .notFromHere: "<p>\(words.notFromHere)</p>"
+            case .noRole: "<p>\(DeskWords.of(language).noRole)</p>"
             case .linkIsOver: "<p>\(words.linkIsOver)</p>"
             case .badRequest(let what):
                 "<p>\(words.badRequest)</p><p lang=\"en\"><code>\(what)</code></p>"
@@ -198,8 +204,11 @@ extension Endpoint.Work {
                 return problem.response(status: 400, in: language)
             }
         } refuse: { call, error in
-            PageProblem.busy.response(status: error.status, in: PageLanguage(call))
-                .saying(whenToRetry: error)
+            (error == .notFromHere ? PageProblem.notFromHere : .busy).response(
+                status: error.status,
+                in: PageLanguage(call)
+            )
+            .saying(whenToRetry: error)
         }
     }
 }

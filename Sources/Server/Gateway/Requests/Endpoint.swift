@@ -1,4 +1,5 @@
 import HTTPService
+import Homeserver
 import MatrixModel
 
 /// One endpoint of the Client-Server API: how it is reached, what it asks of the caller, and what
@@ -46,6 +47,7 @@ struct Endpoint: Sendable {
     let rate: RateKind
     let body: Body
     let work: Work
+    let listeners: [Listener]?
 
     enum Body: Sendable {
         case general, filter, accountData, toDevice
@@ -98,6 +100,7 @@ struct Endpoint: Sendable {
         self.rate = rate
         self.body = body
         self.work = work
+        listeners = Self.listeners(of: path)
     }
 
     /// Whether it answers with a token or a password: whoever posts without being logged in is about to be, and

@@ -36,6 +36,11 @@ extension MatrixError {
         fields: [JSONValue.Member("soft_logout", true)]
     )
 
+    /// Never 401: the client stays logged in, with its keys, and goes on where it may.
+    static let notFromHere = MatrixError.forbidden(
+        "This server does not let you in from this network: try your organisation's, or ask whoever runs it"
+    )
+
     static let guestsRefused = MatrixError(
         .guestAccessForbidden,
         "This server has no guest accounts"

@@ -48,8 +48,8 @@ extension Endpoint {
         let account = try await call.account(named: name, password: password) {
             try call.opensByPassword($0, try $0.factors())
         }
-        guard account.locks.isEmpty else { throw MatrixError.locked }
         let (tokens, command, isNews) = try call.login(device, to: account)
+        guard account.locks.isEmpty else { throw MatrixError.locked }
         try await call.perform(.addDevice(command), confirmedBy: account)
         if isNews { call.tell(account.userID, .newDevice, about: device.name) }
         return (account.userID, tokens)
@@ -67,8 +67,8 @@ extension Endpoint {
             !account.isDeactivated,
             try account.factors().appPasswords.contains(where: { $0.mac == mac })
         else { throw MatrixError.wrongPassword }
-        guard account.locks.isEmpty else { throw MatrixError.locked }
         let (tokens, command, isNews) = try call.login(device, to: account)
+        guard account.locks.isEmpty else { throw MatrixError.locked }
         let use = FactorChange.useAppPassword(mac, device: device.id)
         try await call.perform(
             .changeFactors(ChangeFactors(of: user, [use], device: command)),

@@ -57,6 +57,7 @@ extension Call {
         _ device: NewDevice,
         to account: AccountView
     ) throws -> (tokens: DeviceTokens, command: AddDevice, isNews: Bool) {
+        try admit(gateway.role(of: account.userID))
         let secret = gateway.node.random(AccessToken.secretCount)
         let tokens = gateway.tokens(for: device, of: account.userID, secret: secret)
         var command = login(device, tokens, of: account.userID)

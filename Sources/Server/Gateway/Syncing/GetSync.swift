@@ -38,11 +38,15 @@ extension Call {
             waiting: request.timeout
         )
         let partition = session.partition
+        let (user, address) = (user, self.request.remoteAddress)
         let ticket = gateway.syncs.start(request) { result in
             switch result {
             // It may have waited for long, and this node have lost touch meanwhile.
             case .success where gateway.remembered.isLost(partition):
                 responder.respond(gateway.response(to: .outOfTouch))
+            // Or a list have changed.
+            case .success where !gateway.admits(address, as: gateway.role(of: user), at: .client):
+                responder.respond(gateway.response(to: .notFromHere))
             case .success(let body): responder.respond(HTTPResponse(json: body))
             case .failure(let error): responder.respond(gateway.response(to: error))
             }

@@ -4,6 +4,9 @@ import MatrixModel
 package struct OAuthRefusal: Error, Hashable, Sendable {
     package enum Code: String, Sendable {
         case accessDenied = "access_denied"
+        case authorizationPending = "authorization_pending"
+        case expiredToken = "expired_token"
+        case invalidClient = "invalid_client"
         case invalidClientMetadata = "invalid_client_metadata"
         /// Clients take it for a logout, and delete what they have: only for what has ended for good.
         case invalidGrant = "invalid_grant"

@@ -17,6 +17,8 @@ package struct PageLogin: Sendable, Hashable {
         case account(Account)
         /// A client that is logged in already may do what it asked for (interactive authentication).
         case confirmation(Confirmation)
+        /// The `warbler` that shows this user code may give commands.
+        case desk(code: String)
     }
 
     /// Where on the account's page somebody wanted to go.
@@ -113,6 +115,9 @@ extension PageLogin.Purpose {
             writer.string(confirmation.userID)
             writer.blob(confirmation.name)
             writer.string(confirmation.action)
+        case .desk(let code):
+            writer.u8(5)
+            writer.string(code)
         }
     }
 
@@ -134,6 +139,7 @@ extension PageLogin.Purpose {
                     action: try reader.string()
                 )
             )
+        case 5: self = .desk(code: try reader.string())
         case let other: throw DecodeError.unknownKind(UInt64(other))
         }
     }

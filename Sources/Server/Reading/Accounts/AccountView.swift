@@ -47,6 +47,11 @@ package struct AccountView: Sendable {
         }
     }
 
+    /// Where their `warbler` is logged in.
+    package func deskLogins() throws -> [ExpiringName] {
+        try view.home(of: userID).deskLogins(of: userID)
+    }
+
     /// What is confirmed by this password holds as long as the number is the same.
     package var passwordVersion: UInt64 { row.passwordVersion }
 

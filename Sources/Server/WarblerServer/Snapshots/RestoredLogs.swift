@@ -35,6 +35,7 @@ struct RestoredLogs {
     /// Devices that published keys to be handed out, by their users.
     private var devices: [PartitionID: [String: [String: OneTimeKeysVoided.Device]]] = [:]
     private var roles = RestoredRoles()
+    private var lists = RestoredLists()
     private var backupTargets: Set<String> = []
     private let end: HybridTimestamp
     private(set) var records: UInt64 = 0
@@ -171,7 +172,10 @@ struct RestoredLogs {
     ) throws {
         for entry in entries
         where partition == .control || EntryBody.firstKind(of: entry.body) == AccountCreated.kind {
-            for fact in try Self.facts(of: entry) { roles.keep(fact) }
+            for fact in try Self.facts(of: entry) {
+                roles.keep(fact)
+                lists.note(fact, isKept: true)
+            }
         }
     }
 
@@ -216,6 +220,7 @@ struct RestoredLogs {
         for entry in entries {
             for fact in try Self.facts(of: entry) {
                 switch fact {
+                case .accessListSet: lists.note(fact, isKept: false)
                 case .roleSet: roles.undo(fact)
                 case .accountDeactivated(let one):
                     revocations[partition, default: [:]]["a" + one.userID] = fact
@@ -281,7 +286,7 @@ struct RestoredLogs {
                     )
                 }
                 facts.append(.clusterRestored(restored))
-                facts += roles.facts
+                facts += roles.facts + lists.facts
                 facts += backupTargets.sorted().map {
                     .backupPlanSet(BackupPlanSet(target: $0, plan: nil))
                 }

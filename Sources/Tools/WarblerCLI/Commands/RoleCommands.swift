@@ -62,7 +62,10 @@ struct AccessCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "access",
         abstract: "Who may do what, and from where.",
-        subcommands: [AccessExplain.self]
+        subcommands: [
+            AccessExplain.self, AccessLists.self, AccessAllow.self, AccessDeny.self,
+            AccessRemove.self, AccessClear.self, AccessConfirm.self,
+        ]
     )
 }
 

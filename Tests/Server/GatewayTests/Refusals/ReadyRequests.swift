@@ -90,6 +90,7 @@ enum ReadyRequests {
         "POST /refresh": "what it gives out is recorded when it is used",
         "POST /warbler/clients": "a client's ID is its registration",
         "POST /warbler/login": "what comes of it is recorded when it is used",
+        "POST /warbler/device": "a code proves itself",
         "POST /keys/query": "it reads",
         "POST /user_directory/search": "it reads",
         "POST /org.matrix.msc3814.v1/dehydrated_device/{deviceId}/events": "it reads",
@@ -159,6 +160,7 @@ enum ReadyRequests {
             let code = try await browser.letIn(app, "alice\(scene.number)")
             return ReadyRequest(body: form(app.exchange(of: code)))
         },
+        "POST /warbler/device": { _ in ReadyRequest(body: "client_id=warbler") },
         "POST /warbler/revoke": { scene in
             ReadyRequest(body: form(["token": try await scene.alice.secondDevice().token]))
         },

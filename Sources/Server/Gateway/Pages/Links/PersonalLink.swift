@@ -106,6 +106,7 @@ extension Call {
         guard let link = PersonalLink.open(text, by: links, now: time) else {
             throw PageProblem.linkIsOver
         }
+        try admit(gateway.role(of: link.userID))
         let account = try await gateway.account(link.userID)
         switch link.kind {
         case .invitation: guard account == nil else { throw PageProblem.linkIsOver }

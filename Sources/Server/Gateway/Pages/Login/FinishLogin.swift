@@ -44,6 +44,7 @@ extension Call {
                 [.approve(person.approval(of: confirmation.name, until: until))]
             )
             response = form(of: login).confirmed
+        case .desk(let code): return try await approve(code, by: person, during: login)
         }
         response.headers.append(remember(person, in: login.browser))
         return response

@@ -55,7 +55,7 @@ struct LoginForm: Sendable {
             switch login.purpose {
             case .client(let name, let request): wish(of: name, at: request.redirect)
             case .olderClient(let address): wish(of: "", at: address)
-            case .account: ""
+            case .account, .desk: ""
             case .confirmation(let confirmation):
                 "<p><strong>\(words.action(confirmation.action))</strong></p><p>\(words.onlyIfYou)</p>"
             }
@@ -92,6 +92,7 @@ struct LoginForm: Sendable {
         case .client(let name, _): "<p>\(wish(of: name))</p>"
         case .olderClient: "<p>\(wish(of: ""))</p>"
         case .account: ""
+        case .desk: "<p>\(DeskWords.of(language).reason)</p>"
         case .confirmation: "<p>\(words.onlyIfYou)</p>"
         }
     }
@@ -176,7 +177,7 @@ struct LoginForm: Sendable {
             switch login.purpose {
             case .client(_, let request): request.redirect.source
             case .olderClient(let address): address.source
-            case .account, .confirmation: ""
+            case .account, .confirmation, .desk: ""
             }
         return Page(
             title: title,
@@ -194,7 +195,7 @@ extension PageLogin {
     var registers: Bool {
         switch purpose {
         case .client, .olderClient: true
-        case .account, .confirmation: false
+        case .account, .confirmation, .desk: false
         }
     }
 }

@@ -62,6 +62,7 @@ extension Call {
     ) async throws -> HTTPResponse {
         let (digest, cookie) = browserSecret()
         var login = PageLogin(in: digest, language: language.rawValue, for: purpose)
+        try admit(nil, at: login.listener)
         if !isNew { login.person = browser.person }
         var page =
             registers && settings.registration != .closed
@@ -71,7 +72,7 @@ extension Call {
     }
 
     /// A half-finished login that one of our pages has posted.
-    func loginUnderWay(_ sealed: String?) throws(PageProblem) -> PageLogin {
+    func loginUnderWay(_ sealed: String?) throws -> PageLogin {
         guard isFromOwnPage, let secret = browser.secret,
             let login = PageLogin.open(
                 sealed ?? "",
@@ -79,7 +80,8 @@ extension Call {
                 by: gateway.oauth.logins,
                 now: time
             )
-        else { throw .stale }
+        else { throw PageProblem.stale }
+        try admit(nil, at: login.listener)
         return login
     }
 
@@ -154,7 +156,12 @@ extension Call {
                     passkey: newPasskeyForm(besides: Factors(), for: login),
                     problem: problem
                 )
-            case .question: form.question(to: login.person?.userID ?? "")
+            case .question:
+                if case .desk(let code) = login.purpose {
+                    deskQuestion(code, on: form)
+                } else {
+                    form.question(to: login.person?.userID ?? "")
+                }
             }
         return page.saying(whenToRetry: problem)
     }

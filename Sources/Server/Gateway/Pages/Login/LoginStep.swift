@@ -25,15 +25,20 @@ extension Call {
             login.person = nil
             return .person
         }
+        let (role, isDesk) = (gateway.role(of: account.userID), login.listener == .admin)
+        try admit(role, at: login.listener)
         guard account.locks.isEmpty else { throw PageProblem.locked }
+        guard role.isPrivileged || !isDesk else { throw PageProblem.noRole }
         guard !person.hasSecondFactor else { return .question }
         let factors = try account.factors()
         if factors.areAsked { return .secondFactor(account, factors) }
-        return gateway.needsSecondFactor(account) ? .setUp(account) : .question
+        // Commands ask for one whatever the settings say of chats.
+        return isDesk || gateway.needsSecondFactor(account) ? .setUp(account) : .question
     }
 
     /// To confirm something is to be there now, and the one whose it is.
     private func isRecent(_ person: ProvenPerson, for purpose: PageLogin.Purpose) -> Bool {
+        if case .desk = purpose { return isFresh(person) }
         guard case .confirmation(let confirmation) = purpose else { return true }
         return person.userID == confirmation.userID && isFresh(person)
     }

@@ -24,6 +24,7 @@ struct LoginWords: Sendable {
     let stale: String
     let badRequest: String
     let locked: String
+    let notFromHere: String
     let linkIsOver: String
     let another: String
     let noAccount: String
@@ -88,6 +89,8 @@ struct LoginWords: Sendable {
         badRequest:
             "The app asked for something that this server does not do. Its makers may want to know:",
         locked: "This account is locked. Ask whoever runs this server.",
+        notFromHere:
+            "This server does not let you in from this network. Try your organisation’s network, or ask whoever runs the server.",
         linkIsOver: "This link is over, or was used already. Ask for another one.",
         another: "Use another account",
         noAccount: "I have no account yet",
@@ -148,6 +151,8 @@ struct LoginWords: Sendable {
         badRequest:
             "Die App wollte etwas, das dieser Server nicht tut. Für ihre Hersteller ist vielleicht wichtig:",
         locked: "Dieses Konto ist gesperrt. Fragen Sie die Betreiber dieses Servers.",
+        notFromHere:
+            "Aus diesem Netz lässt Sie der Server nicht herein. Versuchen Sie es im Netz Ihrer Organisation, oder fragen Sie die Betreiber.",
         linkIsOver:
             "Dieser Link gilt nicht mehr oder wurde schon benutzt. Bitten Sie um einen neuen.",
         another: "Ein anderes Konto benutzen",
@@ -204,6 +209,7 @@ struct LoginWords: Sendable {
         stale: "此页面已过期，或是在另一个浏览器中打开的。请返回应用重新开始。您的浏览器必须接受 Cookie。",
         badRequest: "该应用请求了此服务器不支持的操作。其开发者可能需要知道：",
         locked: "此账户已被锁定。请联系此服务器的管理员。",
+        notFromHere: "此服务器不允许您从当前网络访问。请使用您所在组织的网络，或联系服务器管理员。",
         linkIsOver: "此链接已过期或已被使用。请索取新的链接。",
         another: "使用其他账户",
         noAccount: "我还没有账户",

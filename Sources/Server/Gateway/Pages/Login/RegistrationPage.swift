@@ -18,6 +18,7 @@ extension Endpoint {
             guard fields["answer"] == "register" else {
                 return try await call.nextPage(of: login)
             }
+            try call.admit(.person)
             do {
                 login.person = try await call.register(by: fields, fields["login"] ?? "")
                 return try await call.nextPage(of: login)

@@ -46,6 +46,7 @@ extension Endpoint {
                     now: now
                 )
             else { throw PageProblem.stale }
+            try call.admit(nil, at: login.listener)
             return try await call.comeBack(from: client, by: fields, on: trip, to: login)
         }
     )
@@ -226,7 +227,7 @@ extension PageLogin {
     fileprivate var needsFreshProof: Bool {
         switch purpose {
         case .client, .olderClient: false
-        case .account, .confirmation: true
+        case .account, .confirmation, .desk: true
         }
     }
 }

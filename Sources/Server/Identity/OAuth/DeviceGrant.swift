@@ -1,0 +1,118 @@
+package import Encryption
+import MatrixModel
+import Primitives
+
+/// The codes and tokens of `warbler login` (RFC 8628). Each proves itself at every node, so that nothing is kept for
+/// whoever asks for a code. Drawn in `Specs/Formats/AccessToken.md`.
+package struct DeviceGrant: Sendable {
+    /// Milliseconds.
+    package static let codeLifetime: UInt64 = 10 * minute
+    package static let loginLifetime: UInt64 = 8 * 60 * minute
+    private static let minute: UInt64 = 60_000
+    private static let tokenPrefix = "wbd_"
+
+    private let key: SecretKey
+    private let deviceCodes: SealedNotes
+    private let tokens: SealedNotes
+
+    /// - Parameter incarnation: nothing from before a restore opens, for it may have been used up or logged out since.
+    package init(key: SecretKey, incarnation: UInt64) {
+        self.key = key.expanded(info: Array("desks \(incarnation)".utf8))
+        deviceCodes = SealedNotes(key: self.key, for: "device codes")
+        tokens = SealedNotes(key: self.key, for: "tokens")
+    }
+
+    private func letters(_ count: Int, of text: String) -> String {
+        String(Base32.encode(Cipher.hmacSHA256(key: key, Array(text.utf8))).prefix(count))
+    }
+
+    /// A code however it was typed. No code has a digit that looks like a letter.
+    package static func plain(_ typed: String) -> String {
+        let meant: [Character: Character] = ["0": "O", "1": "I", "8": "B"]
+        return String(
+            typed.prefix(64).uppercased().filter { $0.isLetter || $0.isNumber }.map {
+                meant[$0] ?? $0
+            }
+        )
+    }
+
+    // MARK: Codes
+
+    /// One that the terminal shows, and one that it keeps to itself.
+    package func codes(
+        for network: String,
+        now: UInt64,
+        random: (Int) -> [UInt8]
+    ) -> (user: String, device: String) {
+        var user = Base32.encode(random(5))
+        user += letters(4, of: "network \(user) \(network)")
+        user += letters(4, of: "minute \(user) \(now / Self.minute)")
+        let end = now + Self.codeLifetime
+        return (
+            user, deviceCodes.seal(Array(user.utf8), until: end, nonce: random(Cipher.nonceCount))
+        )
+    }
+
+    /// Whether these servers gave it out lately. The clock of the one that did may be a moment ahead.
+    package func isAlive(_ userCode: String, now: UInt64) -> Bool {
+        let start = userCode.prefix(12)
+        return ((now - min(now, Self.codeLifetime)) / Self.minute...now / Self.minute + 1).contains
+        {
+            userCode == start + letters(4, of: "minute \(start) \($0)")
+        }
+    }
+
+    package func wasAskedFor(_ userCode: String, from network: String) -> Bool {
+        userCode.dropFirst(8).hasPrefix(letters(4, of: "network \(userCode.prefix(8)) \(network)"))
+    }
+
+    /// Nil for one that is over.
+    package func userCode(of deviceCode: String, now: UInt64) -> String? {
+        deviceCodes.open(deviceCode.utf8, now: now).map {
+            String(decoding: $0.content, as: UTF8.self)
+        }
+    }
+
+    /// What the page shows to who approved, and the terminal has to bring: 40 bits. Whoever sent somebody a user code
+    /// does not see it.
+    package func answer(to userCode: String, by userID: String) -> String {
+        letters(8, of: "answer \(userCode) \(userID)")
+    }
+
+    // MARK: Tokens
+
+    /// What a login rests on: it is void once any of it is otherwise.
+    package struct Holder: Sendable, Hashable {
+        package let userID: String
+        package let passwordVersion: UInt64
+        /// Of their role.
+        package let tenure: UInt64
+
+        package init(userID: String, passwordVersion: UInt64, tenure: UInt64) {
+            self.userID = userID
+            self.passwordVersion = passwordVersion
+            self.tenure = tenure
+        }
+    }
+
+    package func token(for holder: Holder, until end: UInt64, nonce: [UInt8]) -> String {
+        var writer = ByteWriter()
+        writer.string(holder.userID)
+        writer.varint(holder.passwordVersion)
+        writer.varint(holder.tenure)
+        return Self.tokenPrefix + tokens.seal(writer.bytes, until: end, nonce: nonce)
+    }
+
+    /// Nil for any other token, and for one that is over. The account says whether it was logged out.
+    package func holder(of token: String, now: UInt64) -> Holder? {
+        guard token.hasPrefix(Self.tokenPrefix),
+            let note = tokens.open(token.utf8.dropFirst(Self.tokenPrefix.utf8.count), now: now)
+        else { return nil }
+        var reader = ByteReader(note.content)
+        return try? Holder(
+            userID: reader.string(),
+            passwordVersion: reader.varint(),
+            tenure: reader.varint()
+        )
+    }
+}

@@ -1,0 +1,19 @@
+import AdminProtocol
+import Gateway
+
+extension AdminDoor {
+    /// The way in from afar.
+    func desks(at gateway: Gateway) -> DeskCommands {
+        DeskCommands(gateway) { line, user, address, progress in
+            do throws(AdminFailure) {
+                guard var request = try? AdminRequest(line: line) else {
+                    throw AdminFailure.badArgument("the request is not understood")
+                }
+                request.caller = .person(userID: user, address: address)
+                return AdminReply.result(
+                    try answer(request) { progress(AdminReply.progress($0).line) }
+                ).line
+            } catch { return AdminReply.failure(error).line }
+        }
+    }
+}
