@@ -50,16 +50,21 @@ class Network:
         for space, _ in self.places.values():
             subprocess.run(["ip", "netns", "delete", space], capture_output=True)
         subprocess.run(["ip", "link", "delete", self.tag], capture_output=True)
-        for node in self.places:
-            hosts.pop(node.port, None)
+        for owner in self.places:
+            hosts.pop(getattr(owner, "port", None), None)
         self.places = {}
 
     def attach(self, node):
         """Gives a node that was not started yet a namespace and an address."""
+        node.wrapper, address = self.machine(node)
+        self._settle(node, address)
+
+    def machine(self, owner):
+        """One more namespace: the words that run a program there, and its address."""
         number = len(self.places) + 10
         space, link, address = f"{self.tag}-{number}", f"{self.tag}v{number}", f"{self.subnet}.{number}"
         _run("ip", "netns", "add", space)
-        self.places[node] = (space, address)
+        self.places[owner] = (space, address)
         _run("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", space)
         _run("ip", "link", "set", link, "master", self.tag, "up")
         inside = ["ip", "netns", "exec", space]
@@ -71,8 +76,7 @@ class Network:
             _run(*inside, "ip", "link", "set", device, "up")
         _run(*inside, "nft", "add table inet cuts")
         _run(*inside, "nft", "add chain inet cuts out { type filter hook output priority 0; }")
-        node.wrapper = inside
-        self._settle(node, address)
+        return inside, address
 
     def _settle(self, node, address):
         node.listen = [{"address": address, "port": node.port, "behind_proxy": True}]

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 
 class Certificate:
-    """A key and a certificate for these names, signed by nobody else, as PEM files."""
+    """A key and a certificate for these names or addresses, signed by nobody else, as PEM files."""
 
     def __init__(self, folder, names, days=30):
         self.chain, self.key = folder / f"{names[0]}.pem", folder / f"{names[0]}.key"
@@ -17,7 +17,7 @@ class Certificate:
             [
                 "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
                 "-nodes", "-days", str(days), "-subj", f"/CN={names[0]}",
-                "-addext", "subjectAltName=" + ",".join(f"DNS:{name}" for name in names),
+                "-addext", "subjectAltName=" + ",".join(f"{'IP' if name[0].isdigit() else 'DNS'}:{name}" for name in names),
                 "-keyout", str(self.key), "-out", str(self.chain),
             ],
             check=True, capture_output=True,

@@ -28,7 +28,8 @@ class Web:
         self.pictures = Path(pictures) if pictures else context.scratch / "pictures"
         self.pictures.mkdir(parents=True, exist_ok=True)
         self.folder = context.scratch
-        self.certificate = Certificate(context.scratch, ["chat.example.org", "blog.example.org", "*.example", "*.pigeon.example"])
+        names = ["chat.example.org", "blog.example.org", "*.example", "*.pigeon.example", "localhost", "127.0.0.1"]
+        self.certificate = Certificate(context.scratch, names)
         settings = {"partitions": {"count": 8}, **(settings or {})}
         settings["server"] = {"public_base_url": SERVER, **settings.get("server", {})}
         self.node = context.node(settings=settings)

@@ -1,14 +1,13 @@
 """Logging in on the server's login page, at any node: by hand, and with the engine of Element X."""
 
 import asyncio
-import hmac
 import json
 import re
 import secrets
 import subprocess
 import sys
 import time
-from base64 import b32decode, urlsafe_b64encode
+from base64 import urlsafe_b64encode
 from contextlib import ExitStack, contextmanager
 from hashlib import sha256
 from pathlib import Path
@@ -18,6 +17,7 @@ from harness import clock
 from harness.browser import Browser, answer
 from harness.chromium import Chromium
 from harness.cluster import Cluster
+from harness.desk import six_digits
 from harness.matrix import Client, Refused
 from harness.node import Missing, free_port
 from harness.suite import test
@@ -166,15 +166,6 @@ async def _bot(node, password):
     good(await client.login(password, device_name="bot"), nio.LoginResponse)
     good(await client.whoami(), nio.WhoamiResponse)
     await client.close()
-
-
-def six_digits(secret, steps=0):
-    """What an authenticator app shows that has read this secret, so many half-minutes from now (RFC 6238)."""
-    key = b32decode(secret.replace(" ", "").ljust(32, "="))
-    digest = hmac.digest(key, (int(time.time() // 30) + steps).to_bytes(8, "big"), "sha1")
-    start = digest[-1] & 15
-    number = int.from_bytes(digest[start : start + 4], "big") & 0x7FFFFFFF
-    return f"{number % 10**6:06}"
 
 
 @test("one of three nodes whose clock is an hour off serves clients like the others", seconds=90)
