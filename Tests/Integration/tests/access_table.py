@@ -204,6 +204,14 @@ def _nobody_rises(company):
             company.denies(role, command, name="new")
         company.denies(role, "role give", role="groups")
     company.denies("operator", "access explain", who="owner", action="status")
+    company.denies("operator", "access explain", who="operator", action="status", on="anna")
+
+
+def _explanations(company):
+    for role, source, granted in company.cells():
+        for action, word in [("chat", "chat"), ("access.own", "commands")]:
+            said = _as_root(next(company.turn), "access.explain", {"who": role, "action": action, "from": source})
+            assert (said["result"]["may"] == "yes") == (word in granted), (source, said)
 
 
 def _allowed_commands(company):
@@ -225,6 +233,7 @@ def holds(context):
     visits = list(company.visits())
     _refused_commands(company)
     _nobody_rises(company)
+    _explanations(company)
     _hold([one for one in visits if one[0] != "served"], AT_ONCE)
     for _ in company.nodes:
         company.is_unchanged("routes that were refused")

@@ -106,7 +106,8 @@ def a_day(context):
 
 @test("roles: a directory's groups give and take them, but make no owner and lock not the last", seconds=120)
 def groups(context):
-    with Directory(context.scratch / "directory", [ADA, BOB]) as directory:
+    people = [ADA, BOB, {"uid": "eve", "password": "e"}]
+    with Directory(context.scratch / "directory", people) as directory:
         node = context.node(settings={**FEW, "ldap": directory.settings(roles=["owner=(uid=ada)"])})
         done = subprocess.run([binary("warbler"), "config", "check", str(node.config)], capture_output=True, text=True)
         assert done.returncode == 78 and "no group makes an owner" in done.stdout + done.stderr, done

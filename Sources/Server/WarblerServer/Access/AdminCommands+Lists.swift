@@ -64,6 +64,22 @@ extension AdminCommands {
         return ["confirmed": true]
     }
 
+    /// Which list keeps a role from an action at an address; nil where none does.
+    func list(
+        keeping role: Role,
+        from action: AccessAction,
+        at address: String
+    ) throws(AdminFailure) -> String? {
+        let listener: Listener = if case .roles = action.grant { .admin } else { .client }
+        let known = action.grant == .anybody ? nil : role
+        return try latestLists().refusing(
+            Network(address),
+            as: known,
+            at: listener,
+            now: gateway.time
+        )?.name
+    }
+
     private func latestLists() throws(AdminFailure) -> AccessLists {
         try waiting { [gateway] in try await gateway.reading.latestLists() }
     }

@@ -103,21 +103,31 @@ extension AdminCommands {
             )
         }
         if request.arguments["role"]?.string != nil { _ = try role(in: request) }
+        let on = request.arguments["on"]?.string
         let (holder, verdict) = try waiting {
             let holder = try await roles.holder(named: who)
             if holder.userID != request.person { try await roles.require(.readAccess) }
+            // It tells their role.
+            if on != nil { try await roles.require(.readPeople) }
             var subject: RoleHolder?
-            if let on = request.arguments["on"]?.string {
+            if let on {
                 subject = try await roles.holder(named: on)
             }
             let chats = action.grant == .accounts && holder.loggedInAnew.obstacle == nil
             let asker: Access.Asker = chats ? .chatSession : .desk(holder)
             return (holder, Access.decide(asker, action, on: subject, giving: request.roleGiven))
         }
+        var (may, reason) = (verdict.answer, verdict.reason)
+        if may != .no, let address = request.arguments["from"]?.string,
+            let list = try list(keeping: holder.role, from: action, at: address)
+        {
+            may = .no
+            reason += "; but the list for \(list) keeps that address out"
+        }
         let answer: [AdminValue.Member] = [
             .init("action", .string(action.rawValue)),
-            .init("may", .string(verdict.answer.rawValue)),
-            .init("because", .string(verdict.reason)),
+            .init("may", .string(may.rawValue)),
+            .init("because", .string(reason)),
         ]
         return .object(answer + (Self.value(of: holder).object ?? []))
     }

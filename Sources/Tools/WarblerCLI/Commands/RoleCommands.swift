@@ -83,12 +83,17 @@ struct AccessExplain: ParsableCommand {
     var on: String?
     @Option(help: ArgumentHelp("The role that it would give.", valueName: "role"))
     var giving: String?
+    @Option(
+        help: ArgumentHelp("Where they would come from: asks the lists, too.", valueName: "address")
+    )
+    var from: String?
     @OptionGroup var node: NodeOptions
 
     func run() throws {
         let question: AdminValue = [
             "who": .string(who), "action": .string(action.joined(separator: ".")),
             "on": on.map { .string($0) } ?? .null, "role": giving.map { .string($0) } ?? .null,
+            "from": from.map { .string($0) } ?? .null,
         ]
         node.show(try node.call("access.explain", question))
     }

@@ -1,6 +1,7 @@
 import Gateway
 import Homeserver
 import MatrixModel
+import Primitives
 import Providers
 import Reading
 import Testing
@@ -100,7 +101,18 @@ struct ProviderLoginTests {
                     return try await root.holder(named: "ada").role
                 }
                 #expect(try await role(in: "it") == .administrator)
-                #expect(try await root.holder(named: "ada").row.lapsesAt > 0)
+                // A day later.
+                let fresh = try await root.holder(named: "ada")
+                var row = fresh.row
+                row.lapsesAt -= 25 * 3_600_000
+                _ = try await server.gateway.perform(
+                    .setRole(SetRole(fresh, to: row)),
+                    in: .control
+                )
+                let ada = RoleAdministration(server.gateway, by: fresh.userID)
+                await #expect(throws: AccessRefusal.self) { _ = try await ada.require(.readPeople) }
+                #expect(try await role(in: "it") == .administrator)
+                try await ada.require(.readPeople)
                 #expect(try await role(in: "it", "audit") == .auditor)
                 #expect(try await role(in: "owner", "IT") == .person)
                 let sam = try await server.user("sam", as: .support)

@@ -86,7 +86,7 @@ struct RoleTests {
                 isAdministrator: true
             )
             let login = #"{"type":"m.login.password","user":"olga","password":"secret-olga"}"#
-            let token = try await server.ask("POST", "/_matrix/client/v3/login", login)[
+            let token = try await server.ask("POST", "/_matrix/client/v3/login", login).expect(200)[
                 "access_token"
             ]?.string
             let alice = try await server.user("alice")
