@@ -74,8 +74,8 @@ package final class Gateway: Sendable {
         sessions = SessionCache(sessionsMax: settings.sessionsCachedMax)
         interactive = InteractiveSessions(key: node.tokenKey)
         renewable = RenewableTokens(key: node.tokenKey)
-        oauth = OAuthService(key: node.tokenKey)
         deviceGrant = DeviceGrant(key: node.tokenKey, incarnation: reading.settings.incarnation)
+        oauth = OAuthService(key: node.tokenKey, incarnation: reading.settings.incarnation)
         providers = OpenIDClients(settings.openIDProviders, time: node.milliseconds)
         directory = settings.directory.map { LDAPDirectory($0) }
         networks = NetworkNames(key: node.tokenKey)

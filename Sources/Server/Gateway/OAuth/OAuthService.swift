@@ -18,12 +18,14 @@ struct OAuthService: Sendable {
     let passkeys: Passkeys
     let identities: IdentityTokens
 
-    init(key: SecretKey) {
+    init(key: SecretKey, incarnation: UInt64) {
         clients = OAuthClients(key: key)
         codes = SealedNotes(key: key, for: "authorization codes")
         logins = SealedNotes(key: key, for: "logins on the login page")
         people = SealedNotes(key: key, for: "people in browsers")
-        links = SealedNotes(key: key, for: "personal links")
+        // A restore ends them all: it may leave out the account by which an invitation was used up.
+        let history = incarnation > 1 ? " \(incarnation)" : ""
+        links = SealedNotes(key: key, for: "personal links" + history)
         trips = SealedNotes(key: key, for: "logins at providers")
         foreigners = ForeignNames(key: key)
         written = WrittenSecrets(key: key)
