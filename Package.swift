@@ -244,7 +244,7 @@ let package = Package(
             in: "Server",
             [
                 "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Threads",
-                "Blobs", crypto,
+                "Blobs", "Homeserver", "AuditLog", crypto,
             ]
         ),
         .executableTarget(
@@ -280,7 +280,7 @@ let package = Package(
             [
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Identity",
-                "Reading",
+                "Reading", "AuditLog",
             ]
         ),
         .executableTarget(
@@ -301,6 +301,16 @@ let package = Package(
         ),
 
         // MARK: Tests
+        .executableTarget(
+            name: "record-forger",
+            dependencies: [
+                "Primitives", "AuditLog", "Homeserver", "Keyspace", "KeyValue", "Encryption",
+                "KeyFiles",
+                "MessageLog", "Projections", "RocksKeyValue", "Partitions", "MultiRaft", arguments,
+            ],
+            path: "Tests/Integration/Forger",
+            swiftSettings: settings + [.unsafeFlags(["-Onone"])]
+        ),
         tests("MatrixModelTests", at: "Core/MatrixModelTests", ["MatrixModel", "Primitives"]),
         tests("MatrixRulesTests", at: "Core/MatrixRulesTests", ["MatrixRules", "MatrixModel"]),
         tests("RaftTests", at: "Core/RaftTests", ["Raft", "Primitives"]),
@@ -373,7 +383,7 @@ let package = Package(
         tests(
             "BackupsTests",
             at: "Server/BackupsTests",
-            ["Backups", "Blobs", "Encryption", "MessageLog", "Primitives"]
+            ["Backups", "Blobs", "Encryption", "Homeserver", "MessageLog", "Primitives"]
         ),
         tests("ArchitectureTests", at: "Architecture", []),
         tests("SimulationTests", at: "Simulation", ["Simulator"], excluding: ["planted", "run"]),

@@ -182,7 +182,7 @@ enum ModuleTable {
             .effectful,
             [
                 "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Threads",
-                "Blobs", "Crypto",
+                "Blobs", "Homeserver", "AuditLog", "Crypto",
             ],
             // Crypto's functions take its `Data`.
             system: world + ["FoundationEssentials"]
@@ -219,7 +219,7 @@ enum ModuleTable {
             [
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Identity",
-                "Reading",
+                "Reading", "AuditLog",
             ],
             system: ["Synchronization"]
         ),

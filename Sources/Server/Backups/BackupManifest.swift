@@ -81,6 +81,8 @@ package struct BackupManifest: Hashable, Sendable {
     package var branches: [Branch] = []
     package var proof = Proof()
     package var files = Files()
+    /// The newest one of the record among what was shipped, as a signed note. Empty before the first, and before version 4.
+    package var checkpoint = ""
 
     /// Uploaded files that the records name and that are not there yet. None in a manifest before version 3.
     package struct Files: Hashable, Sendable {
@@ -164,6 +166,7 @@ package struct BackupManifest: Hashable, Sendable {
             ends[one.key] = min(one.value, cut.ends[one.key] ?? .zero)
         }
         ends = mergedEnds
+        checkpoint = ""
     }
 
     /// Which of those that shipped here one after the other this is: between them lies a restore.
@@ -184,12 +187,15 @@ package struct BackupManifest: Hashable, Sendable {
         let shared = zip(own, other).prefix { $0.history == $1.history }.count
         guard shared < own.count || own.count == other.count else { return nil }
         var common = Common()
-        for restored in own[shared...] + other[shared...] {
+        let apart = own[shared...] + other[shared...]
+        for restored in apart {
             common.moment = min(common.moment, restored.moment)
             for (partition, last) in restored.ends {
                 common.ends[partition] = min(common.ends[partition] ?? last, last)
             }
         }
+        // They parted before there was a record.
+        if apart.contains(where: { $0.ends[.audit] == nil }) { common.ends[.audit] = nil }
         return common
     }
 
@@ -235,7 +241,7 @@ package struct BackupManifest: Hashable, Sendable {
     // MARK: Bytes
 
     private static let magic = Array("WBLBACK1".utf8)
-    private static let version: UInt16 = 3
+    private static let version: UInt16 = 4
 
     package func signed(by signer: BackupSigner) throws -> [UInt8] {
         var writer = ByteWriter(reserving: 1_024)
@@ -277,6 +283,7 @@ package struct BackupManifest: Hashable, Sendable {
         }
         writer.varint(files.waiting)
         writer.varint(files.since)
+        writer.string(checkpoint)
         return writer.bytes + (try signer.signature(of: writer.bytes))
     }
 
@@ -345,6 +352,7 @@ package struct BackupManifest: Hashable, Sendable {
             files.waiting = try reader.varint()
             files.since = try reader.varint()
         }
+        if version > 3 { checkpoint = try reader.string() }
         try reader.expectEnd()
     }
 

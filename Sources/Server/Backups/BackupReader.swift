@@ -14,6 +14,7 @@ package struct BackupReader: RestoreSource {
     private let target: BackupTarget
     private let opener: ArchiveOpener
     private var order: ItemOrder
+    private var record: ShippedRecord
     /// Of the object that was opened last, the next one at the end: they are large, and go one by one.
     private var frames: [[UInt8]] = []
     /// The one behind it, opened meanwhile.
@@ -84,6 +85,7 @@ package struct BackupReader: RestoreSource {
         self.target = target
         self.opener = opener
         order = ItemOrder(partitions: newest.state.partitions)
+        record = ShippedRecord(checkpoint: newest.checkpoint)
         left = [(.keys, newest.keys), (.merged, newest.merged), (.log, newest.log)]
         read = .init(from: newest.keys.first)
         // What was erased stays so, also in what the cluster was before.
@@ -133,6 +135,15 @@ package struct BackupReader: RestoreSource {
         revived = found
         destroyed.subtract(found.keys)
         self.destroyed = destroyed
+    }
+
+    package var recordTrouble: String? {
+        trouble.map { "the newest lines of the record may be missing: \($0)" } ?? record.trouble
+    }
+
+    package func laterHistory() throws -> BackupReader? {
+        // No restore lies before that moment, and all that can be read behind it is.
+        isOver ? try BackupReader(target, with: opener, at: 0) : nil
     }
 
     package var part: Double {
@@ -260,6 +271,7 @@ package struct BackupReader: RestoreSource {
             guard order.take(item) else {
                 throw ArchiveError.damaged("\(name): something in it is out of place")
             }
+            if case .records(.audit, let entries) = item { try record.take(entries) }
             return item
         }
         return nil

@@ -19,6 +19,12 @@ package protocol RestoreSource: ~Copyable {
     var trouble: String? { get }
     /// Keys that had been destroyed and are wanted back, as far as they were read.
     var revivedIDs: Set<UInt64> { get }
+    /// Once all was read: why the record in it is not the one that was signed.
+    var recordTrouble: String? { get }
+    /// Where the cluster was restored since: reads the history that it had last.
+    func laterHistory() throws -> BackupReader?
+    /// Lines that are on their way, as far as its records do not show them.
+    func owedLines() throws -> OwedLines
     /// The next keys or records; nil once all of them were there. Throws where something is missing, damaged or out
     /// of place.
     mutating func next() throws -> SnapshotItem?
@@ -32,6 +38,9 @@ extension RestoreSource where Self: ~Copyable {
     package var isOver: Bool { false }
     package var isLater: Bool { false }
     package var trouble: String? { nil }
+    package var recordTrouble: String? { nil }
+    package func laterHistory() throws -> BackupReader? { nil }
+    package func owedLines() throws -> OwedLines { OwedLines() }
     package func copyMedia(to folder: BlobFolder, _ told: (_ percent: Int) -> Void) throws -> Int {
         0
     }

@@ -13,6 +13,7 @@ from harness.node import NotReady
 from harness.people import talk
 from harness.suite import test
 
+from .record_restored import lines
 from .snapshots import FEW, told
 
 
@@ -30,6 +31,7 @@ def one_is_left(context):
     assert refused.returncode == 1, "two of three are enough"
     gone.start()
     three.wait_until(lambda seen: seen["survives_more_failures"] == 1, left)
+    recorded = lines(left)
     # What is left has not heard the last of it.
     left.kill()
     assert history.wait_for(history.acknowledged + 100, 60), "two of three do not go on"
@@ -64,6 +66,8 @@ def one_is_left(context):
         again = client.create_room()
         client.send(again, "after", "in a new room, too")
     assert left.cli("rebuild").returncode == 0
+    assert recorded and lines(left)[: len(recorded)] == recorded
+    assert [one["outcome"] for one in lines(left, "cluster.recover") if "moment" in one] == ["begun", "done"]
 
     # A node that was only asleep is no part of this any more, and disturbs nobody.
     asleep.launch()

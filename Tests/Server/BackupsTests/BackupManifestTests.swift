@@ -40,18 +40,19 @@ struct BackupManifestTests {
         written.proof.keys = 59
         written.proof.clocks = [PartitionID(1): HybridTimestamp(milliseconds: 4_000)]
         written.files = .init(waiting: 3, since: 9_000)
+        written.checkpoint = "a signed note"
         let bytes = try written.signed(by: signer)
         let read = try BackupManifest(bytes, signedBy: signer.publicKey)
         #expect(read == written)
     }
 
-    @Test("One of an earlier version is read, and proves what it had then", arguments: [1, 2])
+    @Test("One of an earlier version is read, and proves what it had then", arguments: [1, 2, 3])
     func earlier(version: UInt8) throws {
         let written = try manifest()
         var body = Array(try written.signed(by: signer).dropLast(BackupSigner.signatureCount))
-        // The first ended before the keys and the clocks, the second before the files. There are none here.
-        #expect(body.suffix(4) == [0, 0, 0, 0] && body[9] == 3)
-        body.removeLast(version == 1 ? 4 : 2)
+        // The first ended before the keys and the clocks, the second before the files, the third before the checkpoint.
+        #expect(body.suffix(5) == [0, 0, 0, 0, 0] && body[9] == 4)
+        body.removeLast([5, 3, 1][Int(version) - 1])
         body[9] = version
         let old = try BackupManifest(body + signer.signature(of: body), signedBy: signer.publicKey)
         #expect(old == written)

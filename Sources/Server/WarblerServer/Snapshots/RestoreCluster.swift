@@ -212,6 +212,7 @@ struct RestoreCluster {
         try DeferredActs(in: directory).add(offline: request)
         try removeFile(note)
         try NodeFiles.syncFolder(of: note)
+        if let trouble = written.record.trouble { writeError(trouble) }
         if let trouble = reader.trouble {
             writeError(
                 "\(trouble). Whoever was logged out, closed an account or changed a password after that may be "

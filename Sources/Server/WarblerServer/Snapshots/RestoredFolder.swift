@@ -26,7 +26,15 @@ struct RestoredFolder {
         }
     ) throws -> RestoredLogs {
         let directory = configuration.data.directory
-        let manifest = reader.manifest
+        var manifest = reader.manifest
+        var later = try reader.laterHistory()
+        if let last = later?.manifest {
+            // Its record comes along, with the keys that seal it: none of its numbers is given out again.
+            manifest.incarnation = max(manifest.incarnation, last.incarnation)
+            manifest.lastNode = max(manifest.lastNode, last.lastNode)
+            manifest.keyLogEnd = max(manifest.keyLogEnd, last.keyLogEnd)
+            manifest.nextKeyID = max(manifest.nextKeyID, last.nextKeyID)
+        }
         let identity = FolderIdentity(
             serverName: manifest.serverName,
             partitions: Int(manifest.partitions),
@@ -56,6 +64,8 @@ struct RestoredFolder {
         )
         var writer = RestoredLogs(manifest, until: end, in: files.log, under: ring.wrapper)
         writer.agreed = reader.agreed
+        writer.record.owed = try reader.owedLines()
+        writer.record.isOfLaterHistory = later != nil
         var media = RestoredMedia(directory)
         let begun = wallMilliseconds()
         var lastTold = begun
@@ -66,7 +76,9 @@ struct RestoredFolder {
                 writer.revived = reader.revivedIDs
             case .records(let partition, let entries) where reader.isLater:
                 try writer.noteLater(entries, of: partition)
-            case .records(let partition, let entries): try writer.take(entries, of: partition)
+            case .records(let partition, let entries):
+                if partition != .audit { try writer.take(entries, of: partition) }
+                if later == nil { try writer.takeRecord(from: entries, of: partition) }
             case .blob(let name, let isLast, let bytes):
                 try media.take(bytes, of: name, isLast: isLast)
             case .manifest, .end: break
@@ -77,6 +89,16 @@ struct RestoredFolder {
             let left = Int(Double(now - begun) / 1_000 * (1 / max(reader.part, 0.001) - 1))
             told(Int(reader.part * 100), left)
         }
+        let firstLaterKey = reader.manifest.nextKeyID
+        while let item = try later?.next() {
+            switch item {
+            case .keys(let keys): try writer.take(keys.filter { $0.id >= firstLaterKey })
+            case .records(let partition, let entries):
+                try writer.takeRecord(from: entries, of: partition)
+            case .blob, .manifest, .end: break
+            }
+        }
+        writer.record.trouble = later == nil ? reader.recordTrouble : later?.recordTrouble
         writer.filesDamaged =
             try media.damaged
             + media.copy(from: reader) { percent in

@@ -46,6 +46,7 @@ struct RestoredLogs {
     private(set) var comesBack: [String] = []
     /// Uploaded files that were not what was written.
     var filesDamaged = 0
+    var record = RestoredRecord()
 
     init(
         _ manifest: SnapshotManifest,
@@ -126,16 +127,27 @@ struct RestoredLogs {
 
     // MARK: Records
 
+    private mutating func append(_ entries: ArraySlice<LogEntry>, to partition: PartitionID) throws
+    {
+        guard !entries.isEmpty else { return }
+        var log = logs[partition] ?? restoration.begin(partition, in: store, into: &batch)
+        try log.append(entries.map(Self.withoutLosses), into: &batch)
+        logs[partition] = log
+        records += UInt64(entries.count)
+    }
+
+    /// Of the newest history, to its end: the audit partition's log, and what others owe it.
+    mutating func takeRecord(from entries: [LogEntry], of partition: PartitionID) throws {
+        for entry in entries { try record.owed.take(entry, of: partition) }
+        if partition == .audit { try append(entries[...], to: partition) }
+        if batch.byteSize > Self.batchBytes { try write() }
+    }
+
     mutating func take(_ entries: [LogEntry], of partition: PartitionID) throws {
         // Clocks never go back in a log.
         let kept = entries.prefix { $0.clock <= end }
-        if !kept.isEmpty {
-            var log = logs[partition] ?? restoration.begin(partition, in: store, into: &batch)
-            try log.append(kept.map(Self.withoutLosses), into: &batch)
-            logs[partition] = log
-            records += UInt64(kept.count)
-        }
         try noteRoles(in: kept, of: partition)
+        try append(kept, to: partition)
         if !revived.isEmpty { try noteRevived(in: kept) }
         if partition == .control {
             try noteTargets(in: kept)
@@ -152,15 +164,10 @@ struct RestoredLogs {
         try noteRevocations(in: entries[...], of: partition)
     }
 
-    private static func facts(of entry: LogEntry) throws -> [Fact] {
-        guard entry.kind == .facts, !entry.isBlank, !entry.body.isEmpty else { return [] }
-        return try EntryBody.decode(entry.body[...])
-    }
-
     /// Nothing is shipped from here before somebody says so again.
     private mutating func noteTargets(in entries: ArraySlice<LogEntry>) throws {
         for entry in entries {
-            for case .backupPlanSet(let fact) in try Self.facts(of: entry) {
+            for case .backupPlanSet(let fact) in try entry.facts {
                 backupTargets.insert(fact.target)
             }
         }
@@ -172,7 +179,7 @@ struct RestoredLogs {
     ) throws {
         for entry in entries
         where partition == .control || EntryBody.firstKind(of: entry.body) == AccountCreated.kind {
-            for fact in try Self.facts(of: entry) {
+            for fact in try entry.facts {
                 roles.keep(fact)
                 lists.note(fact, isKept: true)
             }
@@ -190,7 +197,7 @@ struct RestoredLogs {
             guard let kind = EntryBody.firstKind(of: entry.body), kinds.contains(kind) else {
                 continue
             }
-            for case .deviceKeysUploaded(let fact) in try Self.facts(of: entry) {
+            for case .deviceKeysUploaded(let fact) in try entry.facts {
                 let id = fact.deviceID
                 let known = devices[partition]?[fact.userID]?[id]
                 devices[partition, default: [:]][fact.userID, default: [:]][id] =
@@ -201,7 +208,7 @@ struct RestoredLogs {
 
     private mutating func noteRevived(in entries: ArraySlice<LogEntry>) throws {
         for entry in entries {
-            for fact in try Self.facts(of: entry) {
+            for fact in try entry.facts {
                 switch fact {
                 case .accountCreated(let one) where revived.contains(one.keyID):
                     comesBack.append(one.userID)
@@ -218,7 +225,7 @@ struct RestoredLogs {
         of partition: PartitionID
     ) throws {
         for entry in entries {
-            for fact in try Self.facts(of: entry) {
+            for fact in try entry.facts {
                 switch fact {
                 case .accessListSet: lists.note(fact, isKept: false)
                 case .roleSet: roles.undo(fact)
@@ -230,6 +237,10 @@ struct RestoredLogs {
                     revocations[partition, default: [:]]["f" + one.userID] = fact
                 case .accountLocked(let one):
                     revocations[partition, default: [:]]["l" + one.userID] = fact
+                case .codesSpent(let one):
+                    revocations[partition, default: [:]]["s" + one.userID] = fact
+                case .loginTokenSpent(let one):
+                    revocations[partition, default: [:]]["t" + hexadecimal(one.tokenMAC)] = fact
                 case .devicesRemoved(let one):
                     for device in one.deviceIDs {
                         let removed = DevicesRemoved(userID: one.userID, deviceIDs: [device])
@@ -264,7 +275,9 @@ struct RestoredLogs {
             at: wallMilliseconds(),
             moment: (agreed?.moment ?? end).milliseconds,
             ends: logs.keys.sorted().map { partition in
-                let last = logs[partition]!.lastIndex
+                // Nothing says how much of another history's record this one's had.
+                let isForeign = partition == .audit && record.isOfLaterHistory
+                let last = isForeign ? .zero : logs[partition]!.lastIndex
                 return .init(partition, min(agreed?.ends[partition] ?? last, last))
             }
         )
@@ -290,6 +303,14 @@ struct RestoredLogs {
                 facts += backupTargets.sorted().map {
                     .backupPlanSet(BackupPlanSet(target: $0, plan: nil))
                 }
+            }
+            facts += try record.owed.settlement(in: partition)
+            if partition == .audit {
+                facts += record.lines(
+                    of: restored,
+                    isRecovery: agreed != nil,
+                    keysRevived: revived.count
+                )
             }
             try restoration.end(&logs[partition]!, facts, into: &batch)
         }

@@ -58,3 +58,19 @@ extension SnapshotSource {
             + "what is here in an empty folder: warbler backup start"
     }
 }
+
+extension BackupManifest {
+    /// Takes the newest checkpoint among the records that it names, where there is one behind this index.
+    mutating func noteCheckpoint(in cut: LogCut<RocksView>, behind searched: LogIndex) {
+        var index = ends[.audit] ?? .zero
+        while index > searched {
+            index = index.previous
+            // What was damaged here since it was shipped holds up no backup.
+            let facts = try? cut.entries(of: .audit, behind: index, maxBytes: 1).first?.facts
+            for case .checkpointSigned(let signed) in facts ?? [] {
+                checkpoint = signed.note
+                return
+            }
+        }
+    }
+}

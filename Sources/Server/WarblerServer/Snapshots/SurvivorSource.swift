@@ -106,7 +106,8 @@ struct SurvivorSource: RestoreSource {
         }
         (wholeUntil, self.damaged) = (whole, damaged)
         self.agreed = AgreedEnd(moment: whole.values.min() ?? .zero, ends: agreed)
-        left = cut.partitions.filter { $0 != .keys }[...]
+        // The record first (`OwedLines.isOneCut`).
+        left = ([.audit] + cut.partitions.filter { $0 != .keys && $0 != .audit })[...]
         try checkIsEnough()
     }
 
@@ -194,6 +195,18 @@ struct SurvivorSource: RestoreSource {
             return (try cut.end(of: partition).index, nil)
         }
         return (last.index, tail.node)
+    }
+
+    var recordTrouble: String? { damaged[.audit] == 0 ? nil : "lines of the record are damaged" }
+
+    func owedLines() throws -> OwedLines {
+        var owed = OwedLines()
+        owed.isOneCut = false
+        try keys.outbox { target, sequence, message in
+            if target == .audit { owed.note(message, numbered: sequence, of: .keys) }
+            return true
+        }
+        return owed
     }
 
     var part: Double { Double(records) / Double(max(cut.records, 1)) }

@@ -178,7 +178,9 @@ final class TargetShipper: @unchecked Sendable {
             if next.log.count >= Self.smallMax || based == nil {
                 try merge(cut, to: folder, recipient, &next)
             }
+            let searched = next.checkpoint.isEmpty ? nil : next.ends[.audit]
             let isWhole = try shipLog(cut, to: folder, recipient, &next)
+            next.noteCheckpoint(in: cut, behind: searched ?? .zero)
             // What is there only in part is there up to where it was whole before.
             let before = isBranching ? .zero : newest?.state.clock ?? .zero
             next.state.clock = isWhole ? max(next.state.clock, before) : before
@@ -288,6 +290,7 @@ final class TargetShipper: @unchecked Sendable {
         next.replacedLog = newest.replacedLog
         next.branches = newest.branches
         next.proof = newest.proof
+        next.checkpoint = newest.checkpoint
         if !isOwn {
             let restored = try source.node.view().reader(.control).restorations().last
             next.branch(

@@ -75,6 +75,7 @@ func readThrough<Source: RestoreSource & ~Copyable>(_ source: inout Source) thro
     while let item = try source.next() {
         if case .records(_, let entries) = item { records += entries.count }
     }
+    if let trouble = source.recordTrouble { throw ArchiveError.damaged(trouble) }
     return [
         "server_name": .string(source.manifest.serverName),
         "moment": .string(utc(milliseconds: source.manifest.clock.milliseconds)),
