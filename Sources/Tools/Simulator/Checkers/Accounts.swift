@@ -50,6 +50,7 @@ extension Simulation {
             }
             try check(answers, of: partition)
         }
+        try checkActs()
         for (pair, count) in received where count > queued[pair, default: 0] {
             throw Violation(
                 "no effect without its cause",

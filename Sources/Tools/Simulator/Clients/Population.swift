@@ -86,7 +86,7 @@ struct Population {
     }
 
     private mutating func nextGoal(of client: Client) -> Client.Goal {
-        let name = "#a\(client.number)-\(client.errands):sim.example"
+        let name = "\(Acts.prefix)\(client.number)-\(client.errands):sim.example"
         guard client.keyID != nil else { return .account }
         let open = rooms.indices.filter { rooms[$0].isOpen && !client.rooms.contains($0) }
         if client.rooms.isEmpty || chance.happens(.perMille(30)) {
@@ -147,7 +147,7 @@ struct Population {
                 creator: client.user,
                 confirm: true
             )
-            return (.reserveAlias(alias), map.partition(of: name))
+            return (Acts.action(alias), map.partition(of: name))
         case .room(let number):
             return (.createRoom(creation(of: rooms[number], by: client)), rooms[number].partition)
         case .join(let number):
