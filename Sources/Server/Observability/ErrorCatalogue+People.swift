@@ -2,6 +2,15 @@ extension ErrorCatalogue {
     /// Who gets in, and who does not.
     static let people: [Entry] = [
         Entry(
+            "E-AUDIT-DIFFERS",
+            "The record was changed on a node's disk",
+            "A node has other or fewer lines than the other nodes, or shows others than its own log has. Damage does not look "
+                + "like that: somebody who has that node's root key wrote there. `warbler cluster status` names it.",
+            "Keep a copy of its disk, and take the machine for broken into. With three nodes or more: `warbler cluster "
+                + "remove NAME`, and let a clean machine join. With fewer, `warbler audit verify` with a witness's "
+                + "hashes says which is right, and a backup has the lines as they were."
+        ),
+        Entry(
             "E-LDAP-AWAY",
             "The directory cannot be asked",
             "Its people cannot log in with the password they have there. Who is logged in stays in, accounts with a "

@@ -148,6 +148,11 @@ extension MetricName {
 
     // MARK: The cluster
 
+    package static let auditNodesDiffering = MetricName(
+        .gauge,
+        "audit_nodes_differing",
+        "Nodes on whose disks the record was changed, as this one sees it."
+    )
     package static let peerUp = MetricName(
         .gauge,
         "peer_up",
@@ -248,7 +253,7 @@ extension MetricName {
         syncWaiters, messagesDropped, pushRequests, pushFailures,
         logSyncs, logEntries, logAppendedBytes, replayEntriesLeft,
         partitionsOutOfService,
-        peerUp, peerSentBytes, peerWaitingBytes, peerDroppedMessages,
+        auditNodesDiffering, peerUp, peerSentBytes, peerWaitingBytes, peerDroppedMessages,
         partitionLeads, partitionTerm, partitionCommitted, partitionApplied,
         diskFreeBytes, diskState, keyEpoch,
         backupGoesOn, backupDrillTime, backupDrillSeconds, backupDrillGood,

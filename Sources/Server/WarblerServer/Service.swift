@@ -218,6 +218,7 @@ final class Service: Sendable {
         }
         upkeep.start()
         audit.start()
+        cluster.record.start(node, cluster, logger)
         keeper.start(gateway)
         shipper.start()
         directory?.start()
@@ -247,6 +248,7 @@ final class Service: Sendable {
         pushing.stop()
         upkeep.stop()
         quorum.withLock { $0 }?.stop()
+        cluster.record.stop()
         rings.thread.stop()
         cluster.stop()
         node.stop()
@@ -316,7 +318,10 @@ final class Service: Sendable {
         do {
             findings = try node.start(
                 mark: files.mark.found,
-                willBegin: { try files.mark.begin($0) },
+                willBegin: {
+                    try files.mark.begin($0)
+                    cluster.record.noteStart(files.mark.current)
+                },
                 progress: { [logger] text in
                     logger.record(.info, "starting", [.status: LogValue(text)])
                 }

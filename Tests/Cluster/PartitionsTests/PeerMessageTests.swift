@@ -187,6 +187,17 @@ struct PeerMessageTests {
             .backupTroubles(BackupTroubles(["/b": "full", "/a": "away"])),
             "0f01" + "02" + "022f61" + "0461776179" + "022f62" + "0466756c6c"
         ),
+        (
+            .recordHeld(
+                RecordHeld(
+                    index: LogIndex(300),
+                    root: .zero,
+                    rowsDifferAt: 5,
+                    start: .init(number: 2, found: LogIndex(9))
+                )
+            ),
+            "1301ac02\(String(repeating: "00", count: 32))050209"
+        ),
     ]
 
     private static var presence: PeerPresence {

@@ -7,8 +7,13 @@ from pathlib import Path
 
 from harness.cluster import Cluster
 from harness.history import History
+from harness.matrix import Client
 from harness.people import finish, talk
 from harness.suite import test
+
+from .backups import _shipped
+from .record_restored import PASSWORD, lines
+from .snapshots import FEW, restore, told
 
 ROOT = Path(__file__).resolve().parents[3]
 
@@ -52,12 +57,51 @@ def upgrade(context):
         nodes = list(cluster.nodes.values())
         for node in nodes:
             node.stop()
-    for node in nodes:
+    for node in nodes[1:]:
         node.launch()
-    for node in nodes:
+    for node in nodes[1:]:
         node.wait_ready()
+    nodes[1].create_account("meanwhile", PASSWORD)
+    recorded = lines(nodes[2])
+    # The founder comes late.
+    assert recorded and lines(nodes[0].start())[: len(recorded)] == recorded
     so_far = history.acknowledged
     assert history.wait_for(so_far + 200, 60), "nobody is answered after the upgrade"
     cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+    cluster.wait_until(lambda seen: seen["record"] == "the same on 3 of 3")
     finish(cluster, talkers, accounts, room, history)
     context.note(f"{so_far} acknowledged before, {history.acknowledged - so_far} after")
+
+
+@test("one node, its backup and its snapshot go on with the next release", seconds=3600, long_only=True)
+def alone(context):
+    key, target, file = (context.scratch / name for name in ("recovery", "target", "snapshot"))
+    backup = ["backup", "start", str(target), "--recovery-file", str(key)]
+    with _release(_build_before(context)):
+        node = context.node("old", settings=FEW).start()
+        anna = Client.register(node.port, "anna")
+        room = anna.create_room()
+        anna.send(room, "t", "said before")
+        said = told(anna, room)
+        node.cli(*backup)
+        node.cli("snapshot", "export", str(file), "--recovery-file", str(key))
+        _shipped(node)
+        node.stop()
+
+    def restored(name, place):
+        new = context.node(name, settings=FEW)
+        done = restore(new, key, place)
+        assert done.returncode == 0, done.stderr
+        assert told(anna.twin(new.start().port), room) == said and lines(new, "cluster.restore")
+        return new
+
+    restored("from-snapshot", file).stop()
+    other = restored("from-backup", target)
+    # Each has begun a record of its own, and ships it where the release before left off.
+    for number, one in enumerate((node.start(), other)):
+        one.cli(*backup)
+        one.create_account("ben", PASSWORD)
+        recorded = lines(one)
+        _shipped(one)
+        one.stop()
+        assert lines(restored(f"again{number}", target))[: len(recorded)] == recorded

@@ -39,6 +39,7 @@ extension PeerMessage {
         case .recordCopies(let copies): return Self.bytes(copies, reserving: 1_024)
         case .blob(let message): return Self.bytes(message, reserving: message.bytesMax)
         case .filesHeld(let files): return Self.bytes(files, reserving: 32)
+        case .recordHeld(let word): return Self.bytes(word, reserving: 56)
         case .backupTroubles(let word): return Self.bytes(word, reserving: 32)
         }
     }
@@ -72,6 +73,7 @@ extension PeerMessage {
         case RecordCopies.kind: self = .recordCopies(try .read(version, from: &reader))
         case BlobMessage.kind: self = .blob(try .read(version, from: &reader))
         case FilesHeld.kind: self = .filesHeld(try .read(version, from: &reader))
+        case RecordHeld.kind: self = .recordHeld(try .read(version, from: &reader))
         case BackupTroubles.kind: self = .backupTroubles(try .read(version, from: &reader))
         default: throw .unknownKind(UInt64(kind))
         }

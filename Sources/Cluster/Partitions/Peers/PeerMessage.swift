@@ -38,6 +38,8 @@ package enum PeerMessage: Hashable, Sendable {
     case filesHeld(FilesHeld)
     /// For `warbler backup status`.
     case backupTroubles(BackupTroubles)
+    /// For the server, which compares it with its own record.
+    indirect case recordHeld(RecordHeld)
 }
 
 extension HostOutput {
@@ -66,7 +68,7 @@ extension HostInput {
         case .pulse(let pulse): .pulse(pulse)
         case .typing(let typing): .heardTyping(typing)
         case .presence, .spent, .settings, .ring, .ringFarewell, .blob, .filesHeld,
-            .backupTroubles:
+            .backupTroubles, .recordHeld:
             nil
         case .newcomers(let newcomers): .newcomers(newcomers)
         case .recordsWanted(let wanted): .recordsWanted(wanted)

@@ -27,7 +27,7 @@ extension PeerMessage {
             }
         case .support, .pulse: .liveness
         case .request, .outcome, .typing, .presence, .spent, .settings, .ring, .ringFarewell,
-            .newcomers, .recordsWanted, .recordCopies, .filesHeld, .backupTroubles:
+            .newcomers, .recordsWanted, .recordCopies, .filesHeld, .backupTroubles, .recordHeld:
             .requests
         case .blob: .blobs
         }
@@ -51,7 +51,7 @@ extension PeerMessage {
         // of typing nothing is promised, and any node may count for any limit, and what files it has. Of backups
         // people are told who says so.
         case .outcome, .typing, .spent, .settings, .recordCopies, .blob, .filesHeld,
-            .backupTroubles:
+            .backupTroubles, .recordHeld:
             true
         }
     }

@@ -60,6 +60,7 @@ final class ClusterLinks: Sendable {
     static let usualPort: UInt16 = 8_449
 
     let survivors = Survivors()
+    let record = RecordWatch()
     private let directory: String
     private let serverName: String
     private let settings: SharedSettings
@@ -270,6 +271,8 @@ final class ClusterLinks: Sendable {
                     self?.state.withLock { $0.blobs }?.take(message, from: sender)
                 } else if case .filesHeld(let message) = message {
                     self?.census?.take(message, from: sender)
+                } else if case .recordHeld(let word) = message {
+                    self?.record.hear(word, from: sender)
                 } else if case .backupTroubles(let message) = message {
                     self?.state.withLock { $0.backups }?(message, sender)
                 } else {

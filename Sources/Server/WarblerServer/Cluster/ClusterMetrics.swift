@@ -13,6 +13,9 @@ struct ClusterMetrics {
         metrics.family(.peerUp) { [cluster] in
             cluster.reachable.map { Metrics.Sample($0.isUp ? 1 : 0, "\($0.node)") }
         }
+        metrics.gauge(.auditNodesDiffering) { [cluster] in
+            Double(cluster.record.verdict.findings.count)
+        }
         family(.peerSentBytes, of: metrics) { (one: OutboxCounters) in Double(one.sentBytes) }
         family(.peerWaitingBytes, of: metrics) { (one: OutboxCounters) in Double(one.waitingBytes) }
         family(.peerDroppedMessages, of: metrics) { (one: OutboxCounters) in Double(one.dropped) }

@@ -71,6 +71,10 @@ struct ClusterView: Sendable {
         let lost = picture.withoutQuorum.count
         let settings = links.compareSettings()
         let missing = filesMissing(picture)
+        let record = record(nodes)
+        let next =
+            missing.values.contains { $0 > 0 } && nodes.count > 2 && nodes.count == up
+            ? "wait until no files are missing before you remove a node" : advice(picture, nodes)
         return [
             "seen_by": .string(own),
             "nodes_up": .string("\(up) of \(nodes.count)"),
@@ -82,11 +86,8 @@ struct ClusterView: Sendable {
             ),
             "survives_more_failures": picture.awaited > 0
                 ? "unknown" : .integer(Int64(max(0, picture.failuresLeft))),
-            "next": .string(
-                missing.values.contains { $0 > 0 } && nodes.count > 2 && nodes.count == up
-                    ? "wait until no files are missing before you remove a node"
-                    : advice(picture, nodes)
-            ),
+            "record": .string(record.text),
+            "next": .string(lost > 0 ? next : record.advice ?? next),
             "settings_that_differ": settings.differences.isEmpty
                 ? .string(
                     settings.unheard.isEmpty
