@@ -19,11 +19,12 @@ WITH_SECOND = {0x1, PUT, 0xE, 0xF}
 
 
 class Write:
-    """One synced batch: the blocks it lies in, and the records it holds."""
+    """One synced batch: the blocks it lies in, the records it holds, and the byte of the file behind it."""
 
-    def __init__(self, blocks, records):
+    def __init__(self, blocks, records, end):
         self.blocks = blocks
         self.records = records
+        self.end = end
 
 
 def writes(node, path):
@@ -42,7 +43,8 @@ def writes(node, path):
             body += block[at : at + count]
             at += count
             if kind in (FULL, LAST):
-                found.append(Write(range(first, start // BLOCK_BYTES + 1), set(_records(body))))
+                blocks = range(first, start // BLOCK_BYTES + 1)
+                found.append(Write(blocks, set(_records(body)), HEADER_BYTES + start + at))
     return found
 
 

@@ -127,7 +127,9 @@ def decider_without_end(context):
     first, second = two.nodes.values()
     log = max((first.data / "log").glob("*.log"), key=lambda one: one.stat().st_size)
     content = bytearray(log.read_bytes())
-    content[-40] ^= 1
+    # Behind what people were promised may lie a clock floor, or a line that nobody has heard of yet.
+    promised = [one for one in write_ahead.writes(first, log) if any(name.isdigit() for name, _ in one.records)]
+    content[promised[-1].end - 40] ^= 1
     log.write_bytes(content)
     # The other may notice first, and has this one end. Its next start is certain.
     for _ in range(2):
@@ -161,8 +163,6 @@ def damaged_remains(context):
     writes, size = write_ahead.writes(node, wal), wal.stat().st_size
     blocks = range(write_ahead.HEADER_BYTES + 99, size, write_ahead.BLOCK_BYTES)
     hit = [byte for byte in blocks if "keys" in dict(write_ahead.at_stake(writes, byte))]
-    # Behind the last write there is nothing that would show how much was lost.
-    damage = {"keys": hit[-1], "its end": blocks[-1], "its last write": size - 99}
     # While the others were stopped, records may have come that nobody agreed to: they are no loss.
     node.launch()
     three.wait_until(lambda seen: seen["nodes_up"] == "1 of 3", node)
@@ -171,6 +171,14 @@ def damaged_remains(context):
     agreed = {
         row["partition"]: row["records"] - row["perhaps_never_answered"] for row in plan["partitions"]
     }
+
+    def losses(write):
+        """What is lost of keys is in the rows, and a clock floor is no loss."""
+        return {(name, index) for name, index in write.records if name != "keys" and index <= agreed[name]}
+
+    # Behind the last write there is nothing that would show how much was lost.
+    last = [one for one in writes if losses(one)][-1]
+    damage = {"keys": hit[-1], "its end": blocks[-1], "its last write": last.end - 99}
     for name, byte in damage.items():
         shutil.rmtree(node.data)
         shutil.copytree(copy, node.data)
@@ -181,12 +189,7 @@ def damaged_remains(context):
         three.wait_until(lambda seen: seen["nodes_up"] == "1 of 3", node)
         plan = json.loads(node.cli("cluster", "recover", "--json").stdout)
         lost = sum(row["known_to_be_missing"] for row in plan["partitions"])
-        # What is lost of keys is in the rows.
-        at_stake = {
-            (partition, index)
-            for partition, index in write_ahead.at_stake(writes, byte)
-            if partition != "keys" and index <= agreed[partition]
-        }
+        at_stake = losses(next(one for one in writes if byte < one.end))
         assert lost > 0 or not at_stake, (name, at_stake, plan)
         node.cli("cluster", "recover", "--yes", timeout=120)
         with anna.twin(node.port) as client:
