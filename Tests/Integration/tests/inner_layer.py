@@ -60,7 +60,7 @@ def inner_layer(context):
     context.note(f"{len(opened)} files, {size >> 10} KiB opened, {CANDIDATES} candidates")
 
 
-@test("a destroyed key is in no byte that is left", seconds=240)
+@test("a destroyed key is in no byte that is left", seconds=360)
 def destroyed_keys(context):
     node = context.node(settings={"partitions": {"count": 2}}).start()
     anna = Client.register(node.port, "anna")

@@ -101,6 +101,11 @@ def rebuilds_at_once(context):
     context.note(f"{compared} compared, {refused} refused")
 
 
+def _audit_log(node):
+    words = ("log", "inspect", "audit", "--count", "1000", "--config", str(node.config), "--json")
+    return json.loads(node.cli(*words).stdout)["records"]
+
+
 @test("`warbler rebuild` names the first row that is not what the log says", seconds=60)
 def rebuild_differs(context):
     node = context.node(settings={"partitions": {"count": 4}}).start()
@@ -111,13 +116,18 @@ def rebuild_differs(context):
     other = context.node("other", settings=node.settings, config=node.config_folder)
     shutil.rmtree(other.data)
     shutil.copytree(node.data, other.data)
-    for each, words in ((node, ("one", "two", "three")), (other, ("uno", "due"))):
+    recorded = []
+    for each, words in ((other, ("uno", "due")), (node, ("one", "two", "three"))):
         each.write_config()
         each.start()
         with anna.twin(each.port) as client:
             for word in words:
                 client.send(room, word, word)
+        # No log may end before the other's rows do, and reading the record adds to it.
+        while len(_audit_log(each)) < len(recorded):
+            each.cli("audit", "list")
         each.stop()
+        recorded = _audit_log(each)
     node.write_config()
     shutil.rmtree(node.data / "state")
     shutil.copytree(other.data / "state", node.data / "state")
