@@ -70,7 +70,7 @@ package struct ChangePassword: CommandPayload {
             var facts: [Fact] = [.credentialsChanged(changed)]
             if logsOutOthers {
                 let others = try decider.rows.loggedIn(userID).map(\.deviceID).filter {
-                    $0 != keeping
+                    keeping?.sameBytes(as: $0) != true
                 }
                 facts += try decider.remove(others, of: userID)
             }

@@ -1,5 +1,6 @@
 package import Encryption
 import Keyspace
+import MatrixModel
 package import Primitives
 package import Projections
 
@@ -44,6 +45,6 @@ extension StateReader {
     /// Devices that somebody logged in with.
     func loggedIn(_ user: String) throws -> [(deviceID: String, row: DeviceRow)] {
         let asleep = try dehydratedDevice(of: user)?.deviceID
-        return try devices(user).filter { $0.deviceID != asleep }
+        return try devices(user).filter { asleep?.sameBytes(as: $0.deviceID) != true }
     }
 }

@@ -70,7 +70,8 @@ package struct SetDehydratedDevice: CommandPayload {
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
             let before = try decider.rows.dehydratedDevice(of: userID)?.deviceID
-            let isFree = try decider.rows.device(userID, deviceID) == nil || deviceID == before
+            // In whichever spelling: see `AddDevice`.
+            let isFree = try !decider.rows.loggedIn(userID).contains { $0.deviceID == deviceID }
             guard isFree, try !decider.rows.isCrossSigningKey(deviceID, of: userID) else {
                 return .rejected(
                     .invalidParam("Something else of this user goes by this device ID")

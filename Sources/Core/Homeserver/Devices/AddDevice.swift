@@ -83,8 +83,13 @@ package struct AddDevice: CommandPayload {
             guard try !decider.rows.isCrossSigningKey(deviceID, of: userID) else {
                 return .rejected(.invalidParam("A key of this user goes by this device ID"))
             }
+            // Rows go by bytes, while `==` takes all spellings of a letter for one: no two IDs may differ by that alone.
+            let others = try decider.rows.loggedIn(userID)
+            guard !others.contains(where: { $0.deviceID == deviceID }) else {
+                return .rejected(.invalidParam("A device goes by another spelling of this ID"))
+            }
             let unused = try leastUsed(
-                among: try decider.rows.loggedIn(userID),
+                among: others,
                 sparing: { try decider.rows.signatures(by: userID, of: userID).map(\.targetID) },
                 leaving: decider.limits.devices - 1
             )

@@ -1,0 +1,90 @@
+"""Somebody has a part of what opens an account: a device, a password, a browser. They get no more, and can be put out."""
+
+import re
+from contextlib import contextmanager
+
+from harness import clock
+from harness.browser import Browser
+from harness.cluster import Cluster
+from harness.matrix import Client
+from harness.suite import test
+from harness.wire import Connection
+
+from .oauth import PASSWORD, App, six_digits
+from .snapshots import FEW
+
+BASE = "http://127.0.0.1:8008"
+ACCOUNT = f"{BASE}/_matrix/client/unstable/warbler/account"
+SETTINGS = {**FEW, "server": {"public_base_url": BASE}}
+
+
+def _three(context, **settings):
+    """The ports of a cluster where Anna has an account."""
+    ports = [node.port for node in Cluster(context, 3, SETTINGS | settings).nodes.values()]
+    Client.register(ports[0], "anna", PASSWORD).close()
+    return ports
+
+
+def _ask(port, method, path, body=None, token=None):
+    with Connection(port) as connection:
+        return connection.request(method, f"/_matrix/client/{path}", body, token=token)
+
+
+def _log_in(port, device, password=PASSWORD):
+    body = {"type": "m.login.password", "user": "anna", "password": password}
+    return _ask(port, "POST", "v3/login", body | {"device_id": device, "refresh_token": True})
+
+
+def _renew(port, given):
+    return _ask(port, "POST", "v3/refresh", {"refresh_token": given.json()["refresh_token"]})
+
+
+def _with_password(ports):
+    browser = Browser(ports)
+    browser.open(ACCOUNT)
+    assert browser.fill(user="anna", password=PASSWORD).status in (200, 303), browser.page.body
+    return browser
+
+
+def _app_password(browser):
+    page = browser.post("account", do="addAppPassword", name="bot")
+    return re.findall(r"<code>(wap-[a-z2-7-]+)</code>", page.body.decode())[0]
+
+
+def _remove_app_password(browser):
+    (name,) = re.findall(r'name="password" value="([^"]+)"', browser.open(ACCOUNT).body.decode())
+    status = browser.post("account", do="removeAppPassword", password=name).status
+    assert status == 200, f"the owner cannot take an app password back: {status}"
+
+
+@test("a thief's device does not stay in by another spelling of a device's ID", seconds=120)
+def spellings(context):
+    a, b, c = ports = _three(context)
+    # To Unicode, the sign for Kelvin is the letter K.
+    kelvin, survived = "\u212a", []
+
+    def look(what, *logins):
+        survived.extend(what for given in logins if given.status == 200 and _renew(c, given).status != 401)
+
+    browser = _with_password(ports)
+    password = _app_password(browser)
+    bots = [_log_in(a, f"BOT{letter}", password) for letter in ("K", kelvin)]
+    assert bots[0].status == 200, bots[0].body
+    _remove_app_password(browser)
+    look("the end of its app password", *bots)
+
+    own = _log_in(a, "OWNK").json()["access_token"]
+    thief = _log_in(b, f"OWN{kelvin}")
+    change = {"auth": {"type": "m.login.password", "user": "anna", "password": PASSWORD}, "new_password": PASSWORD}
+    assert _ask(a, "POST", "v3/account/password", change, own).status == 200
+    look("a new password", thief)
+
+    thief = _log_in(b, "THIEFK")
+    for name in ("ASLEEP", f"THIEF{kelvin}"):
+        keys = {"user_id": thief.json()["user_id"], "device_id": name, "algorithms": [], "keys": {}, "signatures": {}}
+        body = {"device_id": name, "device_data": {}, "device_keys": keys}
+        told = _ask(b, "PUT", "unstable/org.matrix.msc3814.v1/dehydrated_device", body, thief.json()["access_token"])
+        assert told.status == 200 or name != "ASLEEP", told.body
+    assert _ask(a, "POST", "v3/logout/all", {}, own).status == 200
+    look("logging out everywhere", thief)
+    assert not survived, f"a device has survived {survived}"
