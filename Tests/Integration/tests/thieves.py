@@ -88,3 +88,41 @@ def spellings(context):
     assert _ask(a, "POST", "v3/logout/all", {}, own).status == 200
     look("logging out everywhere", thief)
     assert not survived, f"a device has survived {survived}"
+
+
+@contextmanager
+def _coming_from(address):
+    Connection.source = address
+    try:
+        yield
+    finally:
+        Connection.source = None
+
+
+@test("a thief gets no more guesses at six digits by more addresses, and keeps nobody from recovering", seconds=120)
+def guesses(context):
+    allowed = 3
+    ports = _three(context, limits={"stranger_logins_per_user_per_day": allowed})
+    owner = _with_password(ports)
+    password = _app_password(owner)
+    page = owner.post("account", do="beginAuthenticator").body.decode()
+    page = owner.fill(code=six_digits(re.findall(r"<code>([A-Z2-7 ]+)</code>", page)[0])).body.decode()
+    written = re.findall(r"<li><code>([^<]+)</code>", page)
+
+    def show(browser, **fields):
+        login = re.findall(r'name="login" value="([^"]+)"', browser.page.body.decode())[0]
+        return browser.post("login", login=login, **fields).status
+
+    thief, owner = _with_password(ports), _with_password(ports)
+    passed = {"abroad": 0, "at home": 0}
+    for number in range(2, 14):
+        with _coming_from(f"127.0.0.{number}"):
+            passed["abroad"] += [show(thief, code="wrong") for _ in ports].count(403)
+            # From here on the account knows this address.
+            assert _log_in(ports[0], "BOT", password).status == 200
+            passed["at home"] += [show(thief, code="wrong") for _ in ports].count(403)
+    with _coming_from("127.0.0.99"):
+        recovered = show(owner, recovery=written[0])
+    # However late the nodes hear of each other's.
+    assert all(allowed <= count <= allowed * len(ports) for count in passed.values()), (passed, recovered)
+    assert recovered == 303, recovered

@@ -108,12 +108,13 @@ extension Call {
     }
 
     /// What a guess at a second factor is counted by. Whoever comes that far knows the password, and may well sit in
-    /// the person's own network: so there is a count for each day there, too.
+    /// the person's own network: so there is a count for each day there, too. One for all of them: whoever has a
+    /// device makes any network the person's own.
     func codeGuess(at account: AccountView) throws -> [Gateway.Cost] {
         let name = "second factor of \(account.userID)"
         let costs = try guess(at: name, account)
         let isCounted = costs.contains { $0.kind == .strangerLoginsPerDay }
-        return costs + (isCounted ? [] : [Gateway.Cost(.strangerLoginsPerDay, guesser(of: name))])
+        return costs + (isCounted ? [] : [Gateway.Cost(.strangerLoginsPerDay, name + " at home")])
     }
 
     /// Whether the account is or was logged in where the request comes from.

@@ -13,7 +13,10 @@ extension Call {
         by fields: OAuthFields
     ) async throws {
         guard let person = login.person else { return }
-        let guess = try codeGuess(at: account)
+        // Nobody guesses these. They are the owner's way in while a thief uses up the guesses at six digits.
+        let isLong = fields["passkey"] != nil || fields["recovery"] != nil
+        let attempt = Gateway.Cost(.failedLogin, guesser(of: "recovery of \(account.userID)"))
+        let guess = try isLong ? [attempt] : codeGuess(at: account)
         try gateway.take(guess)
         guard let use = try factor(shownIn: fields, of: factors, during: login) else {
             throw MatrixError.forbidden("The code is wrong or was used before")
