@@ -126,3 +126,18 @@ def guesses(context):
     # However late the nodes hear of each other's.
     assert all(allowed <= count <= allowed * len(ports) for count in passed.values()), (passed, recovered)
     assert recovered == 303, recovered
+
+
+@test("a thief with an app password records no more than is counted, and its owner can take it back", seconds=180)
+def recorded(context):
+    ports = _three(context, limits={"megabytes_per_user_per_day": 1})
+    owner = _with_password(ports[:1])
+    password = _app_password(owner)
+    logins = 0
+    while (told := _log_in(ports[0], f"{logins:0255}", password)).status == 200:
+        logins += 1
+    assert told.status == 429, told.body
+    context.note(f"{logins} logins")
+    _remove_app_password(owner)
+    # Each writes the IDs of all before it anew: a hundred make more than a megabyte.
+    assert 50 < logins < 100, logins

@@ -130,6 +130,20 @@ extension Call {
         )
     }
 
+    /// A change of factors writes all of them anew, however many somebody has heaped up.
+    private func bytesRecorded(
+        by action: Command.Action,
+        of user: String
+    ) async throws(MatrixError) -> Int {
+        guard case .changeFactors = action else { return action.bytesRecorded }
+        do throws(any Error) {
+            let factors = try await gateway.account(user)?.factors()
+            return action.bytesRecorded + (factors?.withVersion().count ?? 0)
+        } catch {
+            throw gateway.explanation(of: error, request.template)
+        }
+    }
+
     /// Has a partition decide and record something, and returns its answer.
     @discardableResult
     func perform(
@@ -163,11 +177,8 @@ extension Call {
             action: action
         )
         let partition = partition(of: person.userID)
-        try gateway.limit(
-            .bytesPerDay,
-            action.principal(of: person.userID),
-            cost: Double(action.bytesRecorded)
-        )
+        let bytes = try await bytesRecorded(by: action, of: person.userID)
+        try gateway.limit(.bytesPerDay, action.principal(of: person.userID), cost: Double(bytes))
         guard let id else { return try await gateway.perform(.confirmed(confirmed), in: partition) }
         return try await gateway.perform(
             Command(
@@ -209,6 +220,7 @@ extension Command.Action {
     /// writes, the owner can log in, log them out and change the password.
     fileprivate func principal(of user: String) -> String {
         switch self {
+        case .changeFactors(let change) where change.device != nil: "app passwords of \(user)"
         case .addDevice, .changePassword, .changeFactors, .removeDevices, .deactivateAccount:
             "access of \(user)"
         default: user
