@@ -46,12 +46,12 @@ struct RenewalTests {
         func holds(_ renewal: UInt64, after milliseconds: UInt64) -> Bool {
             Renewal.holds(renewal, beside: used, takenUpAt: start, now: start + milliseconds)
         }
-        // After a restore, one that was given out since is right.
-        for renewal in [used, 8, 1_000, 9 << 32 | 8] as [UInt64] {
+        // After a restore, one that was given out since is right. So is one that was given out beside it.
+        for renewal in [used, 7, 9 << 32 | 7, 8, 1_000, 9 << 32 | 8] as [UInt64] {
             #expect(holds(renewal, after: .max - start))
         }
-        // The one before, and what somebody else got for it.
-        for renewal in [6, 7, 9 << 32 | 7] as [UInt64] {
+        // The one before, and what was given out beside that.
+        for renewal in [6, 9 << 32 | 6] as [UInt64] {
             #expect(holds(renewal, after: Renewal.grace - 1))
             #expect(!holds(renewal, after: Renewal.grace))
         }

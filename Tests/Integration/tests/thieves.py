@@ -141,3 +141,33 @@ def recorded(context):
     _remove_app_password(owner)
     # Each writes the IDs of all before it anew: a hundred make more than a megabyte.
     assert 50 < logins < 100, logins
+
+
+@test("a thief who renews without pause keeps no other device from renewing", seconds=120)
+def renewals(context):
+    port = _three(context, rate_limits={"login_per_account_per_second": 0.001, "login_per_account_burst": 4})[0]
+    phone, thief = _log_in(port, "PHONE"), _log_in(port, "THIEF")
+    while thief.status == 200:
+        thief = _renew(port, thief)
+    assert thief.status == 503, thief.body
+    assert _renew(port, phone).status == 200, "the phone is cut off once its token ends"
+
+
+def _later(context, node, minutes):
+    """So long after the test began."""
+    node.stop()
+    node.wrapper = clock.ahead(context, minutes * 60)
+    node.start()
+
+
+@test("a phone that renewed twice at once is not taken for a thief after a weekend", seconds=120)
+def weekend(context):
+    node = context.node(settings=SETTINGS).start()
+    Client.register(node.port, "anna", PASSWORD).close()
+    first = _log_in(node.port, "PHONE")
+    both = [_renew(node.port, first) for _ in range(2)]
+    for given in both:
+        assert _ask(node.port, "GET", "v3/account/whoami", token=given.json()["access_token"]).status == 200
+    _later(context, node, 48 * 60)
+    assert _renew(node.port, both[-1]).status == 200, "the last token that it was given has logged it out"
+    assert _renew(node.port, first).status == 401

@@ -25,7 +25,8 @@ package enum Renewal {
         takenUpAt: UInt64,
         now: UInt64
     ) -> Bool {
-        if renewal == used || isLater(renewal, than: used) { return true }
+        // Of two that were given out at once, nobody knows which one the phone has kept.
+        if count(renewal) >= count(used) { return true }
         return count(renewal) &+ 1 >= count(used) && now < takenUpAt &+ grace
     }
 

@@ -42,7 +42,10 @@ extension Gateway {
             let owner = try await reading.latestSession(token.mac, in: token.partition)
         else { throw MatrixError.unknownToken() }
         // Only who has a token of this account comes this far: neighbours keep nobody from renewing.
-        try limit(.loginPerAccount, "renewals of \(owner.userID)")
+        // Nor does one device the others: those whose time has come are counted each by itself.
+        let isDue = owner.renewedAt + settings.renewedTokenMilliseconds / 2 <= time
+        let counted = isDue ? "\(owner.userID) \(owner.deviceID)" : owner.userID
+        try limit(.loginPerAccount, "renewals of " + counted)
         // Two go on with one login: somebody has copied it. Neither can be told from the other.
         guard
             Renewal.holds(
