@@ -171,3 +171,19 @@ def weekend(context):
     _later(context, node, 48 * 60)
     assert _renew(node.port, both[-1]).status == 200, "the last token that it was given has logged it out"
     assert _renew(node.port, first).status == 401
+
+
+@test("a thief who finds a browser open changes nothing after 15 minutes, and lets nobody in after 12 hours", seconds=180)
+def left_open(context):
+    node = context.node(settings=SETTINGS).start()
+    Client.register(node.port, "anna", PASSWORD).close()
+    browser = _with_password([node.port])
+    _later(context, node, 16)
+    assert b"Log out everywhere" in browser.open(ACCOUNT).body
+    for change in ("addAppPassword", "changePassword", "beginAuthenticator", "allowReset", "close"):
+        assert b"current-password" in browser.post("account", do=change, name="bot", new=PASSWORD).body, change
+    _later(context, node, 12 * 60 - 10)
+    assert b'value="allow"' in browser.open(App([node.port], "THIEF").address()).body
+    # Each page holds for half an hour, and gets the next one.
+    _later(context, node, 12 * 60 + 10)
+    assert b"current-password" in browser.fill().body, f"a form outlives the login: {browser.page.status}"

@@ -9,6 +9,8 @@ struct BrowserSession: Sendable {
     static let secretCount = 32
     /// Of who has logged in. It ends with the browser, too, and whenever they log out everywhere.
     static let personLifetime: UInt64 = 12 * 3_600 * 1_000
+    /// For so long they may do what is dangerous.
+    static let freshness: UInt64 = 15 * 60 * 1_000
 
     /// Nil for one that has been here never before.
     let secret: String?
@@ -68,7 +70,7 @@ extension Call {
     /// Keeps somebody logged in on these pages.
     func remember(_ person: ProvenPerson, in browser: Digest) -> HTTPHeader {
         // From when they proved it: pages that renew it do not make it longer.
-        let start = person.provenAt == 0 ? time : min(person.provenAt, time)
+        let start = min(person.provenAt, time)
         let sealed = person.sealed(
             in: browser,
             until: start + BrowserSession.personLifetime,

@@ -39,13 +39,15 @@ extension Call {
     /// To confirm something is to be there now, and the one whose it is.
     private func isRecent(_ person: ProvenPerson, for purpose: PageLogin.Purpose) -> Bool {
         if case .desk = purpose { return isFresh(person) }
+        // Forms carry it as well as the cookie, and each of them gets the next one.
+        guard person.provenAt + BrowserSession.personLifetime > time else { return false }
         guard case .confirmation(let confirmation) = purpose else { return true }
         return person.userID == confirmation.userID && isFresh(person)
     }
 
     /// Whether somebody may do what is dangerous without being asked again.
     func isFresh(_ person: ProvenPerson) -> Bool {
-        person.provenAt + 15 * 60 * 1_000 > time
+        person.provenAt + BrowserSession.freshness > time
     }
 }
 

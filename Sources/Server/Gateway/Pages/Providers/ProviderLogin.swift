@@ -171,7 +171,7 @@ extension Call {
                 userID: account.userID,
                 passwordVersion: account.passwordVersion,
                 // Else nobody knows how long ago they showed it there: they are asked before what is dangerous.
-                provenAt: trip.login.isAnew ? time : 0,
+                provenAt: trip.login.isAnew ? time : time - 2 * BrowserSession.freshness,
                 hasSecondFactor: person.hasSecondFactor
             )
             return goOn(with: login, at: client)
