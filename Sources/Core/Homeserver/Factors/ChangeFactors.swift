@@ -50,6 +50,7 @@ package struct ChangeFactors: CommandPayload {
                 else { return .rejected(.unreadableFactors) }
                 factors = known
             }
+            let linked = factors.identities
             var gone: Set<String> = []
             for change in changes {
                 for password in factors.appPasswords where change.removes(password) {
@@ -67,7 +68,11 @@ package struct ChangeFactors: CommandPayload {
             }
             let sealed = decider.seal(factors.withVersion(), binding, key)
             let set = Fact.factorsSet(FactorsSet(userID: userID, sealed: sealed))
-            let removed = try decider.remove(gone.filter(there.contains).sorted(), of: userID)
+            var removed = try decider.remove(gone.filter(there.contains).sorted(), of: userID)
+            // Whoever came in by a link may still have a page open.
+            if !Set(linked).isSubset(of: factors.identities) {
+                removed += try decider.confirmationsEnded(of: userID)
+            }
             guard let device else { return .append([set] + removed, .done) }
             let decision = try device.decide(in: &decider, context)
             guard case .append(let added, let answer) = decision else { return decision }

@@ -168,6 +168,10 @@ struct ProviderLoginTests {
                 let unlink = ["do": "unlink", "provider": "company", "subject": "1"]
                 try await owner.send(unlink, to: "account")
                 owner.page.expect(200)
+                try await stranger.send(["answer": "allow"])
+                #expect(stranger.answer("code") == nil, "a page that was open lets nobody in")
+                try await owner.open([:], at: "account")
+                #expect(owner.text.contains("Log out everywhere"))
                 stranger.cookie = ""
                 try await stranger.open(app.request())
                 try await visit(company, as: "1", named: "alice", &stranger)

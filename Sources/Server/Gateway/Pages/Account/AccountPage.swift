@@ -190,6 +190,7 @@ extension Call {
             )
             // Who leaves the organisation would keep the account.
             guard !identity.isOfDirectory else { throw PageProblem.stale }
+            guard owner.factors.identities.contains(identity) else { throw PageProblem.stale }
             let isLast = owner.factors.identities == [identity]
             guard try !isLast || owner.account.hasPassword else {
                 throw MatrixError.invalidParam(ProviderWords.of(language).passwordFirst)
@@ -197,7 +198,7 @@ extension Call {
             try await gateway.unlink(identity, from: person.userID) { change in
                 try await self.change(person, [change])
             }
-            return try await done(ProviderWords.of(language).unlinked)
+            return try await goOn(person, in: language, ProviderWords.of(language).unlinked)
         case .close:
             guard fields["sure"] == person.userID else {
                 throw MatrixError.invalidParam(words.typeName)
@@ -311,7 +312,8 @@ extension Call {
         }
         let now = ProvenPerson(
             userID: person.userID,
-            passwordVersion: account.passwordVersion,
+            // Not the latest: an administrator may have put them out meanwhile.
+            passwordVersion: person.passwordVersion + 1,
             provenAt: person.provenAt,
             hasSecondFactor: person.hasSecondFactor
         )
