@@ -36,7 +36,7 @@ def press(window, words):
         window.choose(words)
 
 
-@test("somebody comes by invitation, sets up an app and a passkey, loses the phone, and logs out everywhere", seconds=90)
+@test("somebody comes by invitation, sets up an app and a passkey, loses the phone, and logs out everywhere", seconds=240)
 def story(context):
     with Web(context) as web:
         port = web.node.port
@@ -76,6 +76,8 @@ def story(context):
             second_step()
             token = app.exchange(answer(allow(anna, app))["code"])["access_token"]
             assert device_of(port, token) == device
+            # Else the app's page, if it is late, is taken for the next one.
+            anna.wait("Page.frameNavigated", lambda event: event["frame"]["url"].startswith(app.redirect))
             anna.open(ACCOUNT)
             press(anna, "Log out of this page")
             return token

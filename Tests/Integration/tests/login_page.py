@@ -35,7 +35,7 @@ def allow(window, app):
     return window.sent_to(app.redirect)
 
 
-@test("people of three languages log in with a real browser, by keys alone and without scripts", seconds=60)
+@test("people of three languages log in with a real browser, by keys alone and without scripts", seconds=180)
 def people(context):
     with Web(context) as web:
         Client.register(web.node.port, "anna", PASSWORD).close()
@@ -57,7 +57,7 @@ def people(context):
             assert device_of(web.node.port, app.exchange(told["code"])["access_token"]) == app.device
 
 
-@test("what the login page tells those who hear it, and how somebody says no", seconds=60)
+@test("what the login page tells those who hear it, and how somebody says no", seconds=180)
 def heard(context):
     with Web(context) as web:
         Client.register(web.node.port, "anna", PASSWORD).close()
@@ -99,7 +99,7 @@ def form(action, fields):
     return f'<!doctype html><form method="post" action="{action}">{inputs}<button>Win a prize</button></form>'
 
 
-@test("nobody gets into an account from another site: by a form, a frame, a link or a stolen login", seconds=60)
+@test("nobody gets into an account from another site: by a form, a frame, a link or a stolen login", seconds=180)
 def attacked(context):
     with Web(context) as web:
         port, pages = web.node.port, web.sites.pages

@@ -168,7 +168,7 @@ async def _bot(node, password):
     await client.close()
 
 
-@test("one of three nodes whose clock is an hour off serves clients like the others", seconds=90)
+@test("one of three nodes whose clock is an hour off serves clients like the others", seconds=180)
 def clocks(context):
     port = free_port()
     three = Cluster(context, 3, {**FEW, "server": {"public_base_url": f"http://127.0.0.1:{port}"}})

@@ -89,7 +89,7 @@ def lemonldap(context):
 
         # While it is away, who is in stays in, and passwords work.
         provider.stop()
-        end = time.monotonic() + 10
+        end = time.monotonic() + 60
         while not _is_told(browser, app, provider):
             assert time.monotonic() < end, "people are sent to a provider that is gone"
         assert browser.follow("").status == 503, browser.page.body

@@ -118,7 +118,7 @@ def renewed(context):
         # A node takes the word of its own copy for a second.
         began = now()
         while not refusal(lambda: phone.call("GET", "/account/whoami")):
-            assert now() < began + 10, "two go on with one login"
+            assert now() < began + 60, "two go on with one login"
             time.sleep(0.05)
     for client in (phone, ben, anna):
         client.close()

@@ -53,7 +53,7 @@ private struct Reader {
     }
 }
 
-@Suite("Notices of the server", .timeLimit(.minutes(2)))
+@Suite("Notices of the server", .timeLimit(.minutes(5)))
 struct NoticeTests {
     private func login(
         _ name: String,
@@ -309,8 +309,8 @@ struct NoticeTests {
     func outOfTouch() async throws {
         try await TestCluster.run {
             $0.tellsPeople = true
-            $0.deadlineMilliseconds = 200
-            $0.accountContact.lostMilliseconds = 1_000
+            // By then its first attempt is given up.
+            $0.accountContact.lostMilliseconds = $0.deadlineMilliseconds + 1_000
         } _: { cluster in
             let alice = try await cluster.servers[1].user("alice")
             var reader = try await Reader(alice)

@@ -228,7 +228,8 @@ struct ProviderLoginTests {
                     #expect(browser.answer("problem") == "refused")
 
                     var changed = answer
-                    changed["state"] = String((answer["state"] ?? "").dropLast()) + "_"
+                    let state = try #require(answer["state"])
+                    changed["state"] = String(state.dropLast()) + (state.last == "_" ? "A" : "_")
                     try await browser.open(changed, at: "callback/company")
                     browser.page.expect(400)
 
