@@ -10,6 +10,7 @@ from harness.matrix import Client
 from harness.suite import test
 from harness.wire import Connection
 
+from .notices import notices
 from .oauth import PASSWORD, App, six_digits
 from .snapshots import FEW
 
@@ -44,6 +45,13 @@ def _with_password(ports):
     browser.open(ACCOUNT)
     assert browser.fill(user="anna", password=PASSWORD).status in (200, 303), browser.page.body
     return browser
+
+
+def _set_up(browser):
+    """The authenticator app that the page shows. Returns the recovery codes."""
+    page = browser.fill(code=six_digits(re.findall(r"<code>([A-Z2-7 ]+)</code>", browser.page.body.decode())[0]))
+    assert page.status == 200, page.body
+    return re.findall(r"<li><code>([^<]+)</code>", page.body.decode())
 
 
 def _app_password(browser):
@@ -105,9 +113,8 @@ def guesses(context):
     ports = _three(context, limits={"stranger_logins_per_user_per_day": allowed})
     owner = _with_password(ports)
     password = _app_password(owner)
-    page = owner.post("account", do="beginAuthenticator").body.decode()
-    page = owner.fill(code=six_digits(re.findall(r"<code>([A-Z2-7 ]+)</code>", page)[0])).body.decode()
-    written = re.findall(r"<li><code>([^<]+)</code>", page)
+    owner.post("account", do="beginAuthenticator")
+    written = _set_up(owner)
 
     def show(browser, **fields):
         login = re.findall(r'name="login" value="([^"]+)"', browser.page.body.decode())[0]
@@ -187,3 +194,32 @@ def left_open(context):
     # Each page holds for half an hour, and gets the next one.
     _later(context, node, 12 * 60 + 10)
     assert b"current-password" in browser.fill().body, f"a form outlives the login: {browser.page.status}"
+
+
+@test("an administrator's password opens no client to a thief, and the operator sees who has no factor", seconds=120)
+def administrator(context):
+    node = context.node(settings=SETTINGS).start()
+    node.cli("user", "create", "anna", "--admin", "--json", input=PASSWORD + "\n")
+    assert _log_in(node.port, "THIEF").status == 403
+    assert "@anna:" in node.cli("user", "list", "--without-second-factor", "--json").stdout
+    _set_up(_with_password([node.port]))
+    assert "@anna:" not in node.cli("user", "list", "--without-second-factor", "--json").stdout
+
+
+@test("what may be a thief's work is told: an old token, a new factor, a rescue", seconds=120)
+def warned(context):
+    node = context.node(settings={**FEW, "server": {"public_base_url": BASE, "notices": True}}).start()
+    with Client.register(node.port, "anna", PASSWORD) as anna:
+        first = last = _log_in(node.port, "PHONE")
+        for _ in range(3):
+            last = _renew(node.port, last)
+        assert _renew(node.port, first).status == 401
+        browser = _with_password([node.port])
+        browser.post("account", do="beginAuthenticator")
+        _set_up(browser)
+        node.cli("user", "rescue", "anna")
+        since, told = "", ""
+        while not all(words in told for words in ("an old copy", "app was set up", "took the second factors")):
+            answer = anna.get(f"/_matrix/client/v3/sync?timeout=3000{since}")
+            since = f"&since={answer['next_batch']}"
+            told += str(notices(answer))
