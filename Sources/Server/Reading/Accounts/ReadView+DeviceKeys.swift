@@ -112,7 +112,9 @@ extension ReadView {
                     let since = isKnown && row.entered <= known ? from[row.roomPartition] : nil
                     try lists.note(room, since: since, until: until)
                 case "leave", "ban":
-                    if row.index > known, row.previous == "join" { try lists.noteLeft(room) }
+                    if row.index > known, row.previous == "join" {
+                        try lists.noteLeft(room, at: row.position)
+                    }
                 default: break
                 }
             }

@@ -64,14 +64,26 @@ struct DeviceLists {
         }
     }
 
-    /// A room that the user was in, and is out of.
-    mutating func noteLeft(_ room: RoomRows) throws {
-        guard try room.reader.state("m.room.encryption", in: room.room) != nil else { return }
-        try room.reader.states(of: room.room, type: "m.room.member") { member in
-            if Membership(ofContent: member.event.clear[...]) == .join {
-                noteDeparted(member.event.stateKey ?? "", from: room.roomID)
+    /// A room that the user was in, and is out of by the event at `last`: who came or went after that is not theirs
+    /// to know, however often they ask with an old token.
+    mutating func noteLeft(_ room: RoomRows, at last: StreamPosition) throws {
+        let reader = room.reader
+        guard try reader.state("m.room.encryption", "", in: room.room, at: last) != nil else {
+            return
+        }
+        var changedSince: [String] = []
+        try reader.states(of: room.room, type: "m.room.member") { member in
+            let user = member.event.stateKey ?? ""
+            if member.position > last {
+                changedSince.append(user)
+            } else if Membership(ofContent: member.event.clear[...]) == .join {
+                noteDeparted(user, from: room.roomID)
             }
             return departed.count < Self.departedMax
+        }
+        for user in changedSince where departed.count < Self.departedMax {
+            let earlier = try reader.state("m.room.member", user, in: room.room, at: last)
+            if earlier?.row.word == "join" { noteDeparted(user, from: room.roomID) }
         }
     }
 
@@ -180,8 +192,12 @@ extension SyncFetch {
                 let rows = try view.rows(of: standing.roomID)
             else { continue }
             switch room.section {
-            case .join(let since, let until): try lists.note(rows, since: since, until: until)
-            case .leave(.some, _) where standing.previous == .join: try lists.noteLeft(rows)
+            case .join(let since, let until):
+                // A token can be made up so that the record by which the user is out has to wait.
+                guard standing.membership == .join else { continue }
+                try lists.note(rows, since: since, until: until)
+            case .leave(.some, let last) where standing.previous == .join:
+                try lists.noteLeft(rows, at: StreamPosition(last))
             default: break
             }
         }

@@ -1,0 +1,41 @@
+import Homeserver
+import Keyspace
+import MatrixModel
+import Primitives
+import Reading
+import Sync
+import Testing
+
+private let room = "!r:t"
+private let alice = "@alice:t"
+private let bob = "@bob:t"
+
+@Suite("Out of a room")
+struct DepartureTests {
+    @Test("Who was put out learns nothing of who came later, by an old token or one made up")
+    func laterMembers() throws {
+        let world = SyncWorld()
+        let user = world.user(bob)
+        world.room(room, by: alice)
+        world.setState(room, alice, "m.room.encryption", #"{"algorithm":"m"}"#)
+        world.member(room, "@early:t", "join")
+        world.member(room, bob, "join")
+        let since = try world.sync(user).nextBatch
+        let other = world.neighbour(of: room, apart: true)
+        world.room(other, by: bob)
+        world.member(room, bob, "ban", by: alice)
+        world.member(room, "@early:t", "leave")
+        world.member(room, "@late:t", "join")
+        let told = try world.sync(user, since: since)
+        #expect(told.at("device_lists", "left")?.strings == [alice, "@early:t"])
+        // It says that it knows more of the other room than this node: the ban waits behind that room's record.
+        let old = try #require(StreamToken(since))
+        let ahead = StreamToken.Position(world.map.partition(of: other), LogIndex(1_000_000))
+        let forged = StreamToken(
+            incarnation: old.incarnation,
+            account: old.account,
+            positions: old.positions + [ahead]
+        )
+        #expect(try world.sync(user, since: forged.text)["device_lists"] == nil)
+    }
+}
