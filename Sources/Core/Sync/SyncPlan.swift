@@ -245,6 +245,13 @@ extension StreamToken {
 }
 
 extension RoomStanding {
+    /// The client was last told of the room before the event that this rests on: it has to hear that its user is
+    /// out, though another of their devices has forgotten the room since.
+    private func isUnheard(by token: StreamToken?) -> Bool {
+        guard let token, token.knows(self), let known = token[partition] else { return false }
+        return index > token.account && StreamPosition(position).index > known
+    }
+
     /// The user is in, and the client knows it.
     fileprivate func isKnown(entered told: LogIndex, until: LogIndex) -> Bool {
         index <= until && entered <= told && membership == .join && !isForgotten
@@ -254,7 +261,7 @@ extension RoomStanding {
     /// when the room is no part of it. A record that has to wait leaves somebody who was in before where they
     /// were: the token has a position for the room then. Whoever forgets a room was out already.
     package func membership(since token: StreamToken?, until: LogIndex) -> Membership? {
-        if index <= until { return isForgotten ? nil : membership }
+        if index <= until { return isForgotten && !isUnheard(by: token) ? nil : membership }
         guard let token, previous == .join, !isForgotten, entered <= token.account,
             token[partition] != nil
         else { return nil }

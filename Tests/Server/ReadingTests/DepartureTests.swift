@@ -38,4 +38,28 @@ struct DepartureTests {
         )
         #expect(try world.sync(user, since: forged.text)["device_lists"] == nil)
     }
+
+    @Test("A room that one device left and forgot is gone on another that was off meanwhile")
+    func forgottenElsewhere() throws {
+        let world = SyncWorld()
+        let user = world.user(bob)
+        world.room(room, by: alice)
+        world.room(world.neighbour(of: room), by: bob)
+        world.member(room, bob, "join")
+        let node = FollowingNode(world)
+        node.advance()
+        let list = #"{"lists":{"all":{"ranges":[[0,9]],"timeline_limit":1}}}"#
+        let position = try node.slide(user, list).view?["pos"]?.string
+        let asleep = try world.sync(user).nextBatch
+        world.member(room, bob, "leave")
+        let awake = try world.sync(user, since: asleep).nextBatch
+        world.forget(room, bob)
+        node.advance()
+        let told = try world.sync(user, since: asleep)
+        #expect(told.at("rooms", "leave", room) != nil)
+        #expect(try world.sync(user, since: told.nextBatch)["rooms"] == nil)
+        #expect(try world.sync(user, since: awake)["rooms"] == nil)
+        let slid = try #require(try node.slide(user, list, from: position).view)
+        #expect(slid.at("rooms", room, "required_state").types == ["m.room.member"])
+    }
 }
