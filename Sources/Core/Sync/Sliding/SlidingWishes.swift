@@ -70,19 +70,22 @@ extension SlidingWishes {
         guard connection.utf8.count <= 255 else {
             throw .invalidParam("conn_id has at most 255 bytes")
         }
+        let tooMany = MatrixError.tooLarge(
+            "There are at most \(Self.listsMax) lists and \(Self.subscriptionsMax) subscriptions"
+        )
+        var states = RequiredStates()
         if let wanted = try view.object("lists") {
-            for member in wanted.members { lists.append(try List(member.key, member.value)) }
+            for member in wanted.members {
+                guard lists.count < Self.listsMax else { throw tooMany }
+                lists.append(try List(member.key, member.value, &states))
+            }
         }
         if let wanted = try view.object("room_subscriptions") {
             for member in wanted.members {
-                let detail = try Detail(parsing: member.value)
+                guard subscriptions.count < Self.subscriptionsMax else { throw tooMany }
+                let detail = try Detail(parsing: member.value, &states)
                 subscriptions.append(Subscription(roomID: member.key, detail: detail))
             }
-        }
-        guard lists.count <= Self.listsMax, subscriptions.count <= Self.subscriptionsMax else {
-            throw .tooLarge(
-                "There are at most \(Self.listsMax) lists and \(Self.subscriptionsMax) subscriptions"
-            )
         }
         guard let extensions = try view.object("extensions") else { return }
         if let wish = try extensions.enabled("to_device") {
@@ -96,21 +99,52 @@ extension SlidingWishes {
     }
 }
 
+/// The different `required_state` of one request, each read once. They are limited together, for a room is told by
+/// the union of all that concern it, and those are kept.
+private struct RequiredStates {
+    private static let pairsMax = 2 * RequiredState.pairsMax
+    private static let bytesMax = 16 << 10
+
+    private var known: [[UInt8]: RequiredState] = [:]
+    private var pairs = 0
+    private var bytes = 0
+
+    mutating func read(_ view: JSONView?) throws(MatrixError) -> RequiredState {
+        guard let view else { return .nothing }
+        let text = Array(view.rawBytes)
+        if view.isArray, let state = known[text] { return state }
+        pairs += view.count
+        bytes += text.count
+        guard pairs <= Self.pairsMax, bytes <= Self.bytesMax else {
+            throw .tooLarge(
+                "All different required_state of a request hold at most \(Self.pairsMax) pairs and \(Self.bytesMax) bytes"
+            )
+        }
+        let state = try RequiredState(parsing: view)
+        known[text] = state
+        return state
+    }
+}
+
 extension SlidingWishes.Detail {
-    fileprivate init(parsing view: JSONView) throws(MatrixError) {
+    fileprivate init(parsing view: JSONView, _ states: inout RequiredStates) throws(MatrixError) {
         guard view.isObject else { throw .badJSON("Lists and subscriptions must be objects") }
         let limit = try view.integer("timeline_limit") ?? 0
         guard limit >= 0 else { throw .invalidParam("timeline_limit must be a number from 0") }
         self.init(
-            required: try RequiredState(parsing: view.field("required_state")),
+            required: try states.read(view.field("required_state")),
             timelineLimit: Int(min(limit, Int64(EventFilter.limitMax)))
         )
     }
 }
 
 extension SlidingWishes.List {
-    fileprivate init(_ name: String, _ view: JSONView) throws(MatrixError) {
-        detail = try SlidingWishes.Detail(parsing: view)
+    fileprivate init(
+        _ name: String,
+        _ view: JSONView,
+        _ states: inout RequiredStates
+    ) throws(MatrixError) {
+        detail = try SlidingWishes.Detail(parsing: view, &states)
         self.name = name
         ranges = []
         filter = try RoomListFilter(parsing: view.object("filters"))

@@ -230,6 +230,7 @@ extension SlidingFetch {
     /// Rooms that the user is out of, in range or not: the client may have been told of them long ago.
     private func tellDepartures(_ draft: inout Draft) throws {
         guard known != nil else { return }
+        var common: SlidingManner?
         for room in draft.plan.rooms {
             guard case .leave(let since, let last) = room.section else { continue }
             let standing = base.account.standings[room.standing]
@@ -238,10 +239,8 @@ extension SlidingFetch {
                 if let section = try departure(standing) { draft.body.add(SlidingRoom(section)) }
                 continue
             }
-            let detail = (wishes.lists.map(\.detail) + wishes.subscriptions.map(\.detail))
-                .reduce(SlidingWishes.Detail(required: .ownMember, timelineLimit: 1)) {
-                    $0.union($1)
-                }
+            let manner = common ?? mannerOfDepartures()
+            common = manner
             try base.holdingOnFailure(standing) {
                 let window = SectionWindow(
                     since: since,
@@ -253,7 +252,7 @@ extension SlidingFetch {
                     wasIn: standing.entered > .zero
                 )
                 var request = base.request(standing, place, window)
-                request.filter = view.service.opened.manners.manner(for: detail).box
+                request.filter = manner.box
                 guard var section = try view.section(request) else { return }
                 // Clients take everybody for being in who is not said to be out, also where they were told before.
                 if let event = try view.rows(of: standing.roomID)?.event(at: StreamPosition(last)) {
@@ -302,5 +301,12 @@ extension SlidingFetch {
             )
         ]
         return section
+    }
+
+    /// With all that is wanted of any room.
+    private func mannerOfDepartures() -> SlidingManner {
+        let details = Set(wishes.lists.map(\.detail) + wishes.subscriptions.map(\.detail))
+        let least = SlidingWishes.Detail(required: .ownMember, timelineLimit: 1)
+        return view.service.opened.manners.manner(for: details.reduce(least) { $0.union($1) })
     }
 }

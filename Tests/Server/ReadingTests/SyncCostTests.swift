@@ -1,0 +1,34 @@
+import Homeserver
+import MatrixModel
+import MultiRaft
+import Primitives
+import Reading
+import Sync
+import Synchronization
+import Testing
+
+private let room = "!r:t"
+private let alice = "@alice:t"
+private let bob = "@bob:t"
+
+@Suite("What syncs may cost")
+struct SyncCostTests {
+    private func parse(_ body: String) throws -> SlidingWishes {
+        try SlidingWishes(parsing: JSONDocument(parsing: Array(body.utf8)).root)
+    }
+
+    @Test("A thousand subscriptions may want the same state, but not each another")
+    func requiredStates() throws {
+        func body(_ count: Int, _ type: (Int) -> String) -> String {
+            let rooms = (0..<count).map { #""!\#($0):t":{"required_state":[["\#(type($0))",""]]}"# }
+            let members = rooms.joined(separator: ",")
+            return #"{"room_subscriptions":{\#(members)}}"#
+        }
+        let alike = try parse(body(1_000) { _ in "m.room.name" })
+        #expect(alike.subscriptions.count == 1_000)
+        let many = body(500) { "t\($0)" }
+        #expect(throws: MatrixError.self) { try parse(many) }
+        let long = body(100) { "t\($0)" + String(repeating: "x", count: 200) }
+        #expect(throws: MatrixError.self) { try parse(long) }
+    }
+}
