@@ -17,6 +17,8 @@ package struct ReadSettings: Sendable {
     package var pageBytesMax = 2 << 20
     /// Bytes of a sync's answer after which each room shows but one event.
     package var syncBytesMax = 16 << 20
+    /// Bytes of a sync's answer after which it is given up: of rooms' state nothing can be left out.
+    package var syncBytesEnd = 256 << 20
     /// Rows counted for one room's unread events: beyond it the count stays what it is.
     package var unreadRowsMax = 5_000
     package var publicRoomsMax = 500

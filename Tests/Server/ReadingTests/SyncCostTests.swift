@@ -31,4 +31,28 @@ struct SyncCostTests {
         let long = body(100) { "t\($0)" + String(repeating: "x", count: 200) }
         #expect(throws: MatrixError.self) { try parse(long) }
     }
+
+    @Test("No answer grows without end by the state of rooms, joined or left")
+    func largeAnswers() throws {
+        var settings = ReadSettings(serverName: "t", incarnation: 1)
+        settings.syncBytesEnd = 50_000
+        let world = SyncWorld(settings: settings)
+        let user = world.user(alice)
+        let rooms = (0..<4).map { "!r\($0):t" }
+        let text = String(repeating: "x", count: 30_000)
+        for each in rooms {
+            world.room(each, by: alice)
+            world.setState(each, alice, "org.large", #"{"text":"\#(text)"}"#)
+        }
+        #expect(throws: MatrixError.self) { try world.sync(user) }
+        let fewer = try world.sync(user, filter: #"{"room":{"rooms":["!r0:t"]}}"#)
+        #expect(fewer.joined("!r0:t") != nil)
+        let wishes = try parse(#"{"lists":{"a":{"ranges":[[0,9]],"required_state":[["*","*"]]}}}"#)
+        let sliding = SyncRequest(requester: user, position: nil, SlidingRequest(wishes))
+        #expect(throws: MatrixError.self) { try world.service.sync(sliding) }
+        for each in rooms { world.member(each, alice, "leave") }
+        #expect(throws: MatrixError.self) {
+            try world.sync(user, filter: #"{"room":{"include_leave":true}}"#)
+        }
+    }
 }

@@ -85,7 +85,7 @@ extension SlidingFetch {
                 let window = SectionWindow(
                     since: since,
                     until: until,
-                    timelineBytes: bytesLeft(draft),
+                    timelineBytes: try base.timelineBytes(after: draft.body.byteCount),
                     hasNoReceipts: draft.activities[room.standing] == .said
                 )
                 try tellJoined(standing, wish, window, &draft)
@@ -98,7 +98,7 @@ extension SlidingFetch {
             let window = SectionWindow(
                 since: nil,
                 until: base.applied(standing.partition),
-                timelineBytes: bytesLeft(draft)
+                timelineBytes: try base.timelineBytes(after: draft.body.byteCount)
             )
             guard try tellJoined(standing, wish, window, &draft) else { return nil }
         } else if let room = try base.stripped(standing, holding: draft.held) {
@@ -116,10 +116,6 @@ extension SlidingFetch {
             else { return true }
             return head.lastPosition < .after(since) && head.lastReceipt <= since
         }
-    }
-
-    private func bytesLeft(_ draft: Draft) -> Int {
-        max(1, view.settings.syncBytesMax - draft.body.byteCount)
     }
 
     /// False where there was nothing to tell.
@@ -245,7 +241,7 @@ extension SlidingFetch {
                 let window = SectionWindow(
                     since: since,
                     until: StreamPosition(last).index,
-                    timelineBytes: bytesLeft(draft)
+                    timelineBytes: try base.timelineBytes(after: draft.body.byteCount)
                 )
                 let place = SectionRequest.Standing.left(
                     last: last,

@@ -222,7 +222,7 @@ struct SyncFetch {
             let window = SectionWindow(
                 since: since,
                 until: until,
-                timelineBytes: max(1, service.settings.syncBytesMax - body.byteCount),
+                timelineBytes: try timelineBytes(after: body.byteCount),
                 hasNoReceipts: known[room.standing] == .said
             )
             let isTalk = try addJoined(
@@ -307,7 +307,7 @@ struct SyncFetch {
             let window = SectionWindow(
                 since: since,
                 until: StreamPosition(last).index,
-                timelineBytes: .max
+                timelineBytes: try timelineBytes(after: body.byteCount)
             )
             guard !held.contains(standing.partition) else {
                 // That the user is out is the account's to say, and is said once.
@@ -328,6 +328,16 @@ struct SyncFetch {
             section.accountData = items.byRoom[standing.roomID] ?? []
             body.addLeft(section)
         }
+    }
+
+    /// What the next room's timeline may take in an answer that has so many bytes.
+    func timelineBytes(after written: Int) throws(MatrixError) -> Int {
+        guard written < service.settings.syncBytesEnd else {
+            throw .tooLarge(
+                "This sync is too large: ask for fewer rooms or less state, or load members lazily"
+            )
+        }
+        return max(1, service.settings.syncBytesMax - written)
     }
 
     func request(
