@@ -41,6 +41,12 @@ package final class TurnTaking: Sendable {
         if isFirst { begin(job, for: person) }
     }
 
+    /// The same for who is on one of those threads already: done here, unless the person's turn is under way.
+    package func run(for person: String, _ job: @escaping Job) {
+        let isFirst = waiting.withLock { Self.enter(job, for: person, &$0) }
+        if isFirst { turn(job, for: person)() }
+    }
+
     /// Jobs of many people, handed over together.
     package func submit(all jobs: [(person: String, job: Job)]) {
         let first = waiting.withLock { waiting in

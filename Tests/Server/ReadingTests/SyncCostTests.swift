@@ -55,4 +55,31 @@ struct SyncCostTests {
             try world.sync(user, filter: #"{"room":{"include_leave":true}}"#)
         }
     }
+
+    @Test("A poll that the feed wakes looks in its person's turn, and at their cost")
+    func wokenPolls() throws {
+        let world = SyncWorld()
+        let user = world.user(alice)
+        world.room(room, by: alice)
+        let node = FollowingNode(world)
+        node.advance()
+        let charged = RowCount()
+        let waiter = SyncWaiter(
+            service: node.service,
+            execute: { job in job() },
+            schedule: { _, _ in {} },
+            worked: { 0 },
+            spent: { _, _ in charged.add(1) }
+        )
+        let since = try world.sync(user).nextBatch
+        let nothing = #"{"room":{"rooms":[]}}"#
+        waiter.start(SyncRequest(requester: user, since: since, filter: nothing, timeout: 30_000)) {
+            _ in
+        }
+        world.send(room, alice, "noise")
+        let turns = charged.during { node.advance() }
+        #expect(turns == 1)
+        #expect(waiter.count == 1)
+        waiter.releaseAll()
+    }
 }

@@ -227,6 +227,11 @@ package final class SyncWaiter: Sendable {
         turns.submit(for: poll.request.requester.userID, job)
     }
 
+    /// On the thread that the feed brought, but in the person's turn and at their cost: they can ring it themselves.
+    private func wake(_ poll: Poll, _ sync: PreparedSync) {
+        turns.run(for: poll.userID) { self.look(poll, sync) }
+    }
+
     private func begin(_ poll: Poll) {
         // Its client may have gone while others had their turn.
         guard !poll.isDone else { return }
@@ -300,7 +305,7 @@ package final class SyncWaiter: Sendable {
     ) -> Bool {
         let milestone = service.feed.whenPublished(
             positions.map { (partition: $0.partition, index: $0.index) }
-        ) { [self] in look(poll, sync) }
+        ) { [self] in wake(poll, sync) }
         guard let milestone else { return false }
         _ = schedule(limits.behindMilliseconds) { [self] in
             guard service.feed.giveUp(milestone) else { return }
@@ -344,7 +349,7 @@ package final class SyncWaiter: Sendable {
             after: serial,
             now: service.now()
         ) { [self, sync = sync.atRest] in
-            if poll.update({ $0.rang() }) { self.look(poll, sync) }
+            if poll.update({ $0.rang() }) { self.wake(poll, sync) }
         }
         let (step, unwanted) = poll.update { $0.registered(waiter) }
         if let unwanted { service.feed.giveUp(unwanted) }
