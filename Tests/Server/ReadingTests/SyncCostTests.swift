@@ -82,4 +82,21 @@ struct SyncCostTests {
         #expect(waiter.count == 1)
         waiter.releaseAll()
     }
+
+    @Test("Of a device that names ever new connections, only the last few are remembered")
+    func connections() throws {
+        struct Watched { weak var request: SlidingRequest? }
+        let world = SyncWorld()
+        let user = world.user(alice)
+        let node = FollowingNode(world)
+        node.advance()
+        let watched = try (0..<50).map { number -> Watched in
+            let request = SlidingRequest(try parse(#"{"conn_id":"\#(number)"}"#))
+            node.waiter.start(SyncRequest(requester: user, position: nil, request)) { _ in }
+            return Watched(request: request)
+        }
+        let kept = watched.indices.filter { watched[$0].request != nil }
+        #expect(kept == [46, 47, 48, 49])
+        #expect(node.waiter.count == 0)
+    }
 }

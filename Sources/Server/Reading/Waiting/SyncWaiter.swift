@@ -42,7 +42,26 @@ package final class SyncWaiter: Sendable {
     private struct Table: Sendable {
         /// By user, oldest first.
         var polls: [String: [Poll]] = [:]
-        var told = RecentEntries<SyncPlace, Told>(max: 16_384)
+        /// Of each device's last few connections, the latest last: it may name a new one with each request.
+        var devices = RecentEntries<Requester, [Connection]>(max: 16_384)
+
+        mutating func told(at place: SyncPlace) -> Told? {
+            devices.find(place.device)?.last { $0.name == place.connection }?.told
+        }
+
+        mutating func keep(_ told: Told, at place: SyncPlace) {
+            var known = (devices.find(place.device) ?? []).filter { $0.name != place.connection }
+            if known.count >= Connection.perDeviceMax { known.removeFirst() }
+            known.append(Connection(name: place.connection, told: told))
+            devices.keep(known, place.device)
+        }
+    }
+
+    private struct Connection: Sendable {
+        static let perDeviceMax = 4
+
+        let name: String?
+        let told: Told
     }
 
     /// When a device was last told something, and where that left it.
@@ -87,7 +106,7 @@ package final class SyncWaiter: Sendable {
             table.polls[poll.userID, default: []].append(poll)
             return (
                 overdue(in: table.polls[poll.userID]!, for: request.place),
-                request.mayWait ? table.told.find(request.place) : nil
+                request.mayWait ? table.told(at: request.place) : nil
             )
         }
         for old in released { release(old) }
@@ -387,7 +406,7 @@ package final class SyncWaiter: Sendable {
         stop?()
         let user = poll.userID
         table.withLock { table in
-            if let told { table.told.keep(told, poll.request.place) }
+            if let told { table.keep(told, at: poll.request.place) }
             guard let place = table.polls[user]?.firstIndex(where: { $0 === poll }) else { return }
             table.polls[user]!.remove(at: place)
             if table.polls[user]!.isEmpty { table.polls[user] = nil }
