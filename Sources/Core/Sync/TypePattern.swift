@@ -3,44 +3,24 @@
 package struct TypePattern: Hashable, Sendable {
     /// What a type begins and ends with, and what it holds in between, in this order.
     private let first: [UInt8]
-    private let inner: [Part]
+    /// Each part with a `*` behind it, in one piece: there may be hundreds.
+    private let inner: [UInt8]
     private let last: [UInt8]
     /// Nil where the text has a `*`.
     private let exact: [UInt8]?
 
-    /// A text to look for, with the length of the longest border of each of its beginnings
-    /// (Knuth, Morris and Pratt).
-    private struct Part: Hashable, Sendable {
-        let text: [UInt8]
-        private let borders: [Int]
+    /// For each beginning of an inner part, the length of its longest border (Knuth, Morris and Pratt).
+    private let borders: [Int]
 
-        init(_ text: [UInt8]) {
-            self.text = text
-            var borders = [Int](repeating: 0, count: text.count)
-            var length = 0
-            for index in text.indices.dropFirst() {
-                while length > 0, text[index] != text[length] { length = borders[length - 1] }
-                if text[index] == text[length] { length += 1 }
-                borders[index] = length
-            }
-            self.borders = borders
+    private static func borderLengths(of text: [UInt8]) -> [Int] {
+        var borders = [Int](repeating: 0, count: text.count)
+        var length = 0
+        for index in text.indices.dropFirst() {
+            while length > 0, text[index] != text[length] { length = borders[length - 1] }
+            if text[index] == text[length] { length += 1 }
+            borders[index] = length
         }
-
-        /// The end of the first occurrence in `type[start ..< end]`.
-        func find(
-            in type: UnsafeBufferPointer<UInt8>,
-            from start: Int,
-            to end: Int
-        ) -> Int? {
-            guard !text.isEmpty else { return start }
-            var length = 0
-            for index in start..<end {
-                while length > 0, type[index] != text[length] { length = borders[length - 1] }
-                if type[index] == text[length] { length += 1 }
-                if length == text.count { return index + 1 }
-            }
-            return nil
-        }
+        return borders
     }
 
     package init(_ text: String) {
@@ -51,7 +31,15 @@ package struct TypePattern: Hashable, Sendable {
         exact = parts.count == 1 ? parts[0] : nil
         first = parts[0]
         last = parts[parts.count - 1]
-        inner = parts.dropFirst().dropLast().filter { !$0.isEmpty }.map(Part.init)
+        var inner: [UInt8] = []
+        var borders: [Int] = []
+        for part in parts.dropFirst().dropLast() where !part.isEmpty {
+            let closed: [UInt8] = part + [UInt8(ascii: "*")]
+            inner += closed
+            borders += Self.borderLengths(of: closed)
+        }
+        self.inner = inner
+        self.borders = borders
     }
 
     package func matches(_ type: String) -> Bool {
@@ -66,13 +54,20 @@ package struct TypePattern: Hashable, Sendable {
             type.prefix(first.count).elementsEqual(first),
             type.suffix(last.count).elementsEqual(last)
         else { return false }
-        var cursor = first.count
-        let end = type.count - last.count
-        for part in inner {
-            guard let found = part.find(in: type, from: cursor, to: end) else { return false }
-            cursor = found
+        // Where the part begins that is looked for, and how much of it was met.
+        var start = 0
+        var length = 0
+        for index in first.count..<(type.count - last.count) {
+            guard start < inner.count else { break }
+            let byte = type[index]
+            while length > 0, byte != inner[start + length] { length = borders[start + length - 1] }
+            if byte == inner[start + length] { length += 1 }
+            if inner[start + length] == UInt8(ascii: "*") {
+                start += length + 1
+                length = 0
+            }
         }
-        return true
+        return start == inner.count
     }
 }
 

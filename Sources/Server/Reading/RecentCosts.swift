@@ -46,3 +46,6 @@ package struct RecentCosts<Key: Hashable & Sendable, Value: Sendable>: Sendable 
         youngCost = 0
     }
 }
+
+/// Roughly what so many bytes of JSON take in memory once they are parsed, where their author means ill.
+func parsedCost(_ bytes: Int) -> Int { 2_048 + bytes * 12 }

@@ -99,4 +99,44 @@ struct SyncCostTests {
         #expect(kept == [46, 47, 48, 49])
         #expect(node.waiter.count == 0)
     }
+
+    @Test("Filters are kept by their size, not by their number")
+    func largeFilters() throws {
+        let world = SyncWorld()
+        let user = world.user(alice)
+        let padding = String(repeating: " ", count: 60_000)
+        world.storeFilter(alice, "first", "{\(padding)}")
+        let since = try world.sync(user, filter: "first").nextBatch
+        func rowsRead() throws -> Int {
+            try world.reads.during { _ = try world.sync(user, since: since, filter: "first") }
+        }
+        _ = try rowsRead()
+        let whileKept = try rowsRead()
+        for number in 0..<30 {
+            _ = try world.sync(user, since: since, filter: #"{"n":\#(number)\#(padding)}"#)
+        }
+        #expect(try rowsRead() > whileKept)
+    }
+
+    @Test("So are power levels, which are parsed anew with each event of their room")
+    func largePowerLevels() throws {
+        let world = SyncWorld()
+        let (user, other) = (world.user(alice), world.user(bob))
+        world.room(room, by: alice)
+        world.room("!large:t", by: bob)
+        let text = String(repeating: "x", count: 60_000)
+        world.setState("!large:t", bob, "m.room.power_levels", #"{"text":"\#(text)"}"#)
+        let since = try world.sync(user).nextBatch
+        func rowsRead() throws -> Int {
+            try world.reads.during { _ = try world.sync(user, since: since, full: true) }
+        }
+        _ = try rowsRead()
+        let whileKept = try rowsRead()
+        var known = try world.sync(other).nextBatch
+        for number in 0..<30 {
+            world.setState("!large:t", bob, "m.room.topic", #"{"topic":"\#(number)"}"#)
+            known = try world.sync(other, since: known).nextBatch
+        }
+        #expect(try rowsRead() > whileKept)
+    }
 }

@@ -449,9 +449,11 @@ final class FilterCache: Sendable {
         let stateForm: StateForm
     }
 
-    private let kept = Mutex(RecentEntries<Key, FilterBox>(max: 2_048))
+    private let kept = Mutex(RecentCosts<Key, FilterBox>(max: 16 << 20))
 
     func find(_ key: Key) -> FilterBox? { kept.withLock { $0.find(key) } }
-    func keep(_ filter: FilterBox, _ key: Key) { kept.withLock { $0.keep(filter, key) } }
+    func keep(_ filter: FilterBox, _ key: Key) {
+        kept.withLock { $0.keep(filter, key, cost: parsedCost(filter.bytes)) }
+    }
     func removeAll() { kept.withLock { $0.removeAll() } }
 }

@@ -90,7 +90,7 @@ final class UnreadCounter: Sendable {
     private static var parts: Int { 16 }
     private let entries: Shards<RecentEntries<Key, Entry>>
     let events = PushEventCache()
-    private let rooms = Mutex(RecentEntries<RoomKey, Room>(max: 1_024))
+    private let rooms = Mutex(RecentCosts<RoomKey, Room>(max: 16 << 20))
     private let usual = Shards(
         UnreadCounter.parts,
         of: RecentCosts<RoomKey, UsualNews>(max: 1 << 20)
@@ -414,14 +414,16 @@ final class UnreadCounter: Sendable {
             event.flatMap { try? JSONDocument(parsing: $0.content).root }
         }
         let levels = try rows.currentState("m.room.power_levels")
-        let power = try rows.currentState("m.room.create").flatMap {
+        let create = try rows.currentState("m.room.create")
+        let power = create.flatMap {
             RoomPower(create: content($0), by: $0.sender, levels: content(levels))
         }
         let made = Room(
             push: PushRoom(memberCount: Int(head.counts.joined), power: power),
             power: levels?.position ?? 0
         )
-        rooms.withLock { $0.keep(made, key) }
+        let bytes: Int = (levels?.content.count ?? 0) + (create?.content.count ?? 0)
+        rooms.withLock { $0.keep(made, key, cost: parsedCost(bytes)) }
         return made
     }
 }

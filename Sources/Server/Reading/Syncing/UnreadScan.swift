@@ -197,7 +197,7 @@ final class PushEventCache: Sendable {
         let position: UInt64
     }
 
-    private let kept = Mutex(RecentEntries<Key, PushEvent>(max: 1_024))
+    private let kept = Mutex(RecentCosts<Key, PushEvent>(max: 16 << 20))
 
     /// Nil for what no JSON parser reads.
     func parsed(_ event: RenderedEvent, in rows: RoomRows) -> PushEvent? {
@@ -212,7 +212,7 @@ final class PushEventCache: Sendable {
             eventID: EventID(trusted: event.eventID),
             content: content
         )
-        kept.withLock { $0.keep(made, key) }
+        kept.withLock { $0.keep(made, key, cost: parsedCost(event.content.count)) }
         return made
     }
 
