@@ -310,4 +310,18 @@ struct SlidingSyncTests {
         scene.node.runOutOfTime()
         #expect(try waiting[0].view?["pos"]?.string?.isEmpty == false)
     }
+
+    @Test("A room's new name is told, and whom it is called by once it has none")
+    func renamed() throws {
+        let scene = Scene(rooms: 1)
+        let room = scene.rooms[0]
+        var known = try scene.told(list(0...0))
+        scene.world.setState(room, bob, "m.room.name", #"{"name":"New"}"#)
+        scene.say(room, "after it")
+        known = try scene.told(list(0...0), from: known)
+        #expect(known.at("rooms", room, "name")?.string == "New")
+        scene.world.setState(room, bob, "m.room.name", "{}")
+        known = try scene.told(list(0...0), from: known)
+        #expect(known.at("rooms", room, "heroes")?.count == 1)
+    }
 }

@@ -76,9 +76,9 @@ extension ReadView {
         let gap = try hasEvents ? builder.stateChanges(below: page) : []
         var section = request.emptySection
         if isIn {
-            let touchesMembers =
-                page.touchesMembers || gap.contains { $0.row.type == "m.room.member" }
-            if since == nil || request.fullState || touchesMembers {
+            let touchesSummary =
+                page.touchesSummary || gap.contains { TimelinePage.describesRoom($0.row.type) }
+            if since == nil || request.fullState || touchesSummary {
                 section.summary = try builder.summary(head)
             }
             section.ephemeral = try builder.ephemeral(head)

@@ -16,7 +16,7 @@ struct TimelinePage {
     private(set) var isLimited = false
     /// State events at or above `start` that the filter left out.
     private(set) var hiddenState: [RenderedEvent] = []
-    private(set) var touchesMembers = false
+    private(set) var touchesSummary = false
 
     /// - Parameters:
     ///   - limit: events that it holds at most.
@@ -75,7 +75,15 @@ struct TimelinePage {
         return page
     }
 
+    /// State by which a room is shown in a list: with it, its summary is told anew.
+    static func describesRoom(_ type: String) -> Bool {
+        switch type {
+        case "m.room.member", "m.room.name", "m.room.avatar", "m.room.canonical_alias": true
+        default: false
+        }
+    }
+
     private mutating func note(_ event: RenderedEvent) {
-        if event.isState, event.type == "m.room.member" { touchesMembers = true }
+        if event.isState, Self.describesRoom(event.type) { touchesSummary = true }
     }
 }
