@@ -294,4 +294,16 @@ struct WaitingTests {
             }
         }
     }
+
+    @Test("A filter that was stored a moment ago is found at a node that had not heard of it")
+    func newFilter() throws {
+        let world = SyncWorld()
+        let user = world.user(alice)
+        let node = FollowingNode(world, isAlone: false)
+        node.advance()
+        world.storeFilter(alice, "new", "{}")
+        #expect(try node.sync(user, filter: "new").view != nil)
+        let unknown = node.sync(user, filter: "none")
+        #expect(throws: MatrixError.self) { _ = try unknown.view }
+    }
 }

@@ -231,7 +231,7 @@ extension ReadService {
             content = Array(text.utf8)
         } else {
             guard let stored = try view().filter(userID, text) else {
-                throw MatrixError.invalidParam("No such filter")
+                throw MatrixError.noSuchFilter
             }
             content = stored
         }
@@ -456,4 +456,8 @@ final class FilterCache: Sendable {
         kept.withLock { $0.keep(filter, key, cost: parsedCost(filter.bytes)) }
     }
     func removeAll() { kept.withLock { $0.removeAll() } }
+}
+
+extension MatrixError {
+    static let noSuchFilter = MatrixError.invalidParam("No such filter")
 }

@@ -1,3 +1,4 @@
+import Keyspace
 package import MatrixModel
 import MultiRaft
 import Primitives
@@ -251,7 +252,7 @@ package final class SyncWaiter: Sendable {
         turns.run(for: poll.userID) { self.look(poll, sync) }
     }
 
-    private func begin(_ poll: Poll) {
+    private func begin(_ poll: Poll, hasCaughtUp: Bool = false) {
         // Its client may have gone while others had their turn.
         guard !poll.isDone else { return }
         do throws(MatrixError) {
@@ -267,7 +268,18 @@ package final class SyncWaiter: Sendable {
                 }
             }
         } catch {
-            end(poll)?(.failure(error))
+            guard !hasCaughtUp, error == MatrixError.noSuchFilter else {
+                end(poll)?(.failure(error))
+                return
+            }
+            // Clients store their filter right before they use it: this node may be yet to hear of it.
+            service.catchUp([service.map.partition(of: poll.userID)]) { [self] failure in
+                guard failure == nil else {
+                    end(poll)?(.failure(.behind))
+                    return
+                }
+                execute(for: poll) { self.begin(poll, hasCaughtUp: true) }
+            }
         }
     }
 
