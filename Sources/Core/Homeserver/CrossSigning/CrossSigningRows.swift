@@ -65,7 +65,7 @@ package struct CrossSigningKeys: Row, Hashable {
 
 /// What identifies a signed object of keys: its `keys`, in canonical form.
 func publicKeys(of published: [UInt8]) -> [UInt8]? {
-    try? JSONDocument(parsing: published).root["keys"]?.canonical()
+    try? JSONDocument(parsing: published, limits: .stored).root["keys"]?.canonical()
 }
 
 /// A signature that a user made: of a device or a master key of their own, or of somebody else's master key.

@@ -119,6 +119,18 @@ extension RowFolder {
         deleteUnread(keys.toDevice(user, device))
         // The same ID may come back with other keys.
         deleteUnread(keys.signatures(user, of: user, device))
+        // What it signed nobody can check any more, and everybody who asks for the user's keys would read.
+        if let vouching = try self[keys.crossSigning(user)],
+            let master = CrossSigningKeys.id(of: vouching.master)
+        {
+            let made = KeySignature(
+                target: user,
+                targetID: master,
+                keyID: KeySignature.name(device),
+                signature: ""
+            )
+            delete(keys.signature(user, made))
+        }
         return isKnown
     }
 }

@@ -12,7 +12,7 @@ struct Recipients: Sendable {
         let keyID: UInt64
         /// How much more the inbox of each device takes, or less than that: nothing here hears of what was taken
         /// out. Where nothing is left, its row is asked again.
-        var left: [String: Load] = [:]
+        var left: [DevicePlace: Load] = [:]
     }
 
     /// Messages, and their bytes.
@@ -41,12 +41,12 @@ struct Recipients: Sendable {
 
     /// Takes note of what an inbox takes, where its owner is known.
     mutating func note(_ left: Load, for device: DevicePlace) {
-        known[device.userID]?.left[device.deviceID] = left
+        known[device.userID]?.left[device] = left
     }
 
     /// Takes so much of what is left. Returns whether anything was.
     mutating func take(_ load: Load, for device: DevicePlace) -> Bool {
-        known[device.userID]?.left[device.deviceID]?.take(load) ?? false
+        known[device.userID]?.left[device]?.take(load) ?? false
     }
 }
 
@@ -55,6 +55,11 @@ extension Recipients.Load {
     init(leftBy tally: DeviceTallyRow) {
         messages = Int(clamping: SendToDevice.waitingMax) - Int(clamping: tally.waiting)
         bytes = Int(clamping: SendToDevice.waitingBytesMax) - Int(clamping: tally.waitingBytes)
+    }
+
+    /// How much of an inbox it fills, by number or by bytes: for comparing.
+    var share: Int {
+        max(messages * Int(SendToDevice.waitingBytesMax / SendToDevice.waitingMax), bytes)
     }
 
     var isNothing: Bool { messages <= 0 || bytes <= 0 }
@@ -81,7 +86,7 @@ extension Decider {
 
     /// Whether a user has this device.
     mutating func hasInbox(_ device: DevicePlace) throws -> Bool {
-        if recipients[device.userID]?.left[device.deviceID] != nil { return true }
+        if recipients[device.userID]?.left[device] != nil { return true }
         // What is counted of a device goes with it.
         let tally = rows.keys.deviceTally(device.userID, device.deviceID)
         if let tally = try rows[tally] {

@@ -9,8 +9,7 @@ package struct SendToDevice: CommandPayload {
     package static let waitingMax: UInt64 = 10_000
     /// The same for their bytes.
     package static let waitingBytesMax: UInt64 = 20 << 20
-    /// Who sent most is told by the oldest, and so many go at once.
-    private static let oldest = 1_000
+    /// So many go at once.
     private static let droppedTogether = 500
     /// Of one command: what is left has to make room the next time.
     private static let droppedMax = 5_000
@@ -120,7 +119,7 @@ package struct SendToDevice: CommandPayload {
         return .append([.toDeviceSent(sent)], .done)
     }
 
-    /// What makes room: of the oldest messages, those of whoever sent most of them.
+    /// What makes room: the oldest messages of whoever fills most of the inbox.
     private func tooMany<Store, Keys>(
         for device: String,
         _ load: Recipients.Load,
@@ -128,22 +127,41 @@ package struct SendToDevice: CommandPayload {
     ) throws -> [ToDevicePlace] {
         let place = DevicePlace(userID: target, deviceID: device)
         if decider.recipients.take(load, for: place) { return [] }
-        let left = Recipients.Load(leftBy: try decider.rows.deviceTally(target, device))
+        var left = Recipients.Load(leftBy: try decider.rows.deviceTally(target, device))
         guard left.isNothing else {
             decider.recipients.note(left, for: place)
             _ = decider.recipients.take(load, for: place)
             return []
         }
-        var places: [String: [StreamPosition]] = [:]
-        var count = 0
+        // All are looked at: the oldest may be a friend's, with a stranger's flood behind them.
+        var senders: [String: Sender] = [:]
         try decider.rows.toDevice(target, device) { position, row in
-            places[row.sender, default: []].append(position)
-            count += 1
-            return count < Self.oldest
+            senders[row.sender, default: Sender()].add(position, bytes: row.sealed.count)
         }
-        let most = places.max { ($0.value.count, $0.key) < ($1.value.count, $1.key) }
-        return (most?.value ?? []).prefix(Self.droppedTogether).map {
-            ToDevicePlace(deviceID: device, position: $0)
+        let most = senders.max { ($0.value.all.share, $0.key) < ($1.value.all.share, $1.key) }
+        guard let most = most?.value else { return [] }
+        // Those who come before this is in the rows do not look through it all again.
+        left.messages += most.freed.messages - load.messages
+        left.bytes += most.freed.bytes - load.bytes
+        decider.recipients.note(left, for: place)
+        return most.oldest.map { ToDevicePlace(deviceID: device, position: $0) }
+    }
+
+    /// What one sender has in an inbox.
+    private struct Sender {
+        var all = Recipients.Load()
+        var oldest: [StreamPosition] = []
+        /// When the oldest go.
+        var freed = Recipients.Load()
+
+        /// Returns whether anybody else may have sent more.
+        mutating func add(_ position: StreamPosition, bytes: Int) -> Bool {
+            all.add(bytes)
+            if oldest.count < SendToDevice.droppedTogether {
+                oldest.append(position)
+                freed.add(bytes)
+            }
+            return all.messages <= SendToDevice.waitingMax / 2
         }
     }
 }

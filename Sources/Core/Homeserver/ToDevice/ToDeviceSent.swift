@@ -1,3 +1,4 @@
+import MatrixModel
 package import Primitives
 import Projections
 
@@ -133,7 +134,7 @@ extension RowFolder {
         var dropped = 0
         var rest = places[...]
         while let deviceID = rest.first?.deviceID {
-            let run = rest.prefix { $0.deviceID == deviceID }
+            let run = rest.prefix { $0.deviceID.sameBytes(as: deviceID) }
             rest = rest.dropFirst(run.count)
             let device = DevicePlace(userID: user, deviceID: deviceID)
             guard let since = try tally(device)?.since else { continue }

@@ -45,6 +45,7 @@ extension ReadView {
                 return object
             }
             var found = PublicKeys()
+            let wanted = Set(wanted)
             let devices = try home.publishedKeys(of: userID)
             for (id, published) in devices where wanted.isEmpty || wanted.contains(id) {
                 guard var keys = try signed(published, id) else { continue }
@@ -55,12 +56,6 @@ extension ReadView {
             }
             guard let keys = try home.crossSigningKeys(of: userID) else { return found }
             let master = CrossSigningKeys.id(of: keys.master)
-            // Nobody can check what a device signed that is gone.
-            let signers = Set(devices.map { KeySignature.name($0.deviceID) })
-            signatures.removeAll { signer, signature in
-                signer == userID && signature.targetID == master
-                    && !signers.contains(signature.keyID)
-            }
             found.master = try signed(keys.master, master)
             found.selfSigning = try signed(keys.selfSigning, nil)
             if requester.userID == userID {
