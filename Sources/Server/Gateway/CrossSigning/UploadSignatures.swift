@@ -9,6 +9,11 @@ import Reading
 extension Endpoint {
     static let uploadSignatures = Endpoint(.post, "/keys/signatures/upload") { call in
         let body = try call.body()
+        // Before any is looked at: those that fail cost as well.
+        guard body.members.reduce(0, { $0 + max(1, $1.value.count) }) <= AddSignatures.countMax
+        else {
+            throw MatrixError.tooLarge("At most \(AddSignatures.countMax) signed keys at once")
+        }
         let users = body.members.map(\.key)
         let view = try await call.gateway.reading.latest(users + [call.user])
         let signer = try Signer(call.user, view)

@@ -1,6 +1,7 @@
 import HTTPService
 import Homeserver
 import MatrixModel
+import Threads
 
 /// `POST /_matrix/client/v3/keys/claim`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keysclaim>
@@ -54,6 +55,13 @@ extension Call {
         guard case .text(let keys) = try await perform(.claimKeys(command), in: partition) else {
             return "{}"
         }
+        // The answer is recorded, too, and only now is it known how large it is.
+        gateway.limiter.owe(
+            .bytesPerDay,
+            user,
+            cost: Double(keys.utf8.count),
+            now: monotonicMilliseconds()
+        )
         return keys
     }
 }

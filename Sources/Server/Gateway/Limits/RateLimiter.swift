@@ -124,10 +124,13 @@ package final class RateLimiter: Sendable {
 
     /// Takes what was used up already: up to another full bucket is owed.
     package func owe(_ kind: RateKind, _ principal: String, cost: Double, now: UInt64) {
+        var told: Double?
         _ = change(kind, principal, now: now) { bucket, rate in
             bucket.owe(cost, rate, at: now)
+            if let step = kind.toldAfter { told = bucket.tell(cost, after: step) }
             return nil
         }
+        if let told { share(kind, principal, told, isGivenBack: false) }
     }
 
     private func share(_ kind: RateKind, _ principal: String, _ cost: Double, isGivenBack: Bool) {
