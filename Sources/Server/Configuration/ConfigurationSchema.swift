@@ -270,7 +270,8 @@ package enum ConfigurationSchema {
                 "media.bytes_per_user",
                 \.media.bytesPerUser,
                 1 << 20...1 << 50,
-                "All files of one user together; more are answered 403 M_USER_LIMIT_EXCEEDED."
+                "All files of one user together, and one file for each 64 KiB of it (100 at least);\n"
+                    + "more are answered 403 M_USER_LIMIT_EXCEEDED."
             ),
             .bytes(
                 "media.bytes",

@@ -42,7 +42,9 @@ package final class Gateway: Sendable {
     private let turns: TurnTaking
     let media: MediaLibrary
     let mediaNews: MediaNews
-    let uploads = UploadsUnderWay()
+    let uploads = AmountsUnderWay()
+    /// Counts `TransferPlace`s.
+    let transfers = AmountsUnderWay()
     /// People take turns at files, too.
     let fileTurns: TurnTaking
     private let pool: WorkerPool
@@ -333,7 +335,7 @@ package final class Gateway: Sendable {
             // Apart from the person's other requests: an upload may take minutes.
             let person = PersonExecutor(for: call.user, fileTurns)
             run(call.request.template, responder, for: caller, on: person) {
-                try await respond(call)
+                try await TransferPlace(for: call).hold { try await respond(call) }
             }
         case .speak(let answer, _):
             run(call.request.template, responder, for: caller, saying: explain) {

@@ -71,6 +71,7 @@ package final class BlobExchange: @unchecked Sendable {
     private let folder: BlobFolder
     private let others: @Sendable () -> [NodeID]
     private let send: Send
+    private let hasSpace: @Sendable () -> Bool
     private let patience: UInt64
     private let queue = DispatchQueue(label: "wbl-blobs")
     private let reading = DispatchQueue(label: "wbl-blobs-read")
@@ -86,18 +87,21 @@ package final class BlobExchange: @unchecked Sendable {
     /// - Parameters:
     ///   - others: the other nodes that belong to the cluster.
     ///   - patienceMilliseconds: a majority that takes nothing of a new file for so long is not there.
+    ///   - hasSpace: whether this node's disk takes copies.
     ///   - send: takes what leaves for them. Losing it costs time only.
     package init(
         of own: NodeID,
         _ folder: BlobFolder,
         others: @escaping @Sendable () -> [NodeID],
         patienceMilliseconds: UInt64 = 15_000,
+        hasSpace: @escaping @Sendable () -> Bool = { true },
         send: @escaping Send
     ) {
         self.own = own
         self.folder = folder
         self.others = others
         self.send = send
+        self.hasSpace = hasSpace
         patience = patienceMilliseconds
     }
 
@@ -245,6 +249,7 @@ package final class BlobExchange: @unchecked Sendable {
             guard let wish = wishes[blob] else { continue }
             do throws(BlobError) {
                 guard !wish.sources.isEmpty else { throw .nobody }
+                guard hasSpace() else { throw .full }
                 let fetch = Fetch(try folder.copy(blob), from: wish.sources, at: now)
                 fetches[blob] = fetch
                 ask(blob, fetch)

@@ -47,9 +47,14 @@ package final class MediaLibrary: Sendable {
     /// Runs a job that reads or writes files. False once this node stops.
     package func submit(_ job: @escaping @Sendable () -> Void) -> Bool { pool.submit(job) }
 
+    /// Also while a file is written: many may have begun when there was room for one.
+    package func checkSpace() throws(BlobError) {
+        guard hasSpace() else { throw .full }
+    }
+
     /// Begins a file that `key` opens: it must seal nothing else.
     package func begin(under key: SecretKey) throws(BlobError) -> BlobWriter {
-        guard hasSpace() else { throw .full }
+        try checkSpace()
         return try folder.begin(under: key)
     }
 

@@ -22,6 +22,8 @@ package final class Thumbnailer: Sendable {
     private static let milliseconds: UInt64 = 15_000
     private static let outputMax = 16 << 20
     private static let keptBytesMax = 1 << 30
+    /// The smallest takes a block and an inode.
+    private static let countedBytesMin = 16 << 10
     private static let pieceBytes = 256 << 10
 
     private struct Wish: Hashable {
@@ -161,7 +163,7 @@ package final class Thumbnailer: Sendable {
             let made = Made(
                 file: try writer.finish(),
                 salt: salt,
-                bytes: picture.count,
+                bytes: max(picture.count, Self.countedBytesMin),
                 usedAt: monotonicMilliseconds()
             )
             keep(made, for: wish)

@@ -383,6 +383,7 @@ final class Service: Sendable {
             of: node.number,
             folder,
             others: { cluster.reachable.filter(\.isUp).map(\.node) },
+            hasSpace: { disk.level != .critical },
             send: { cluster.send([($1, .blob($0))]) }
         )
         let thumbnails = Thumbnailer(in: small, under: SecretKey(drawnBy: Entropy.bytes))

@@ -59,8 +59,11 @@ package struct StoreMedia: CommandPayload {
             if let refusal = Self.refusal(of: userID, row, isAwaited: isAwaited, at: now) {
                 return .rejected(refusal)
             }
-            let used = try decider.rows.mediaTally(of: userID).bytes
-            guard size <= decider.limits.mediaBytes, used <= decider.limits.mediaBytes - size else {
+            let used = try decider.rows.mediaTally(of: userID)
+            let limit = decider.limits.mediaBytes
+            guard size <= limit, used.bytes <= limit - size,
+                used.files < Self.filesMax(within: limit)
+            else {
                 return .rejected(.noMediaSpace)
             }
             let fact = MediaStored(
@@ -74,6 +77,9 @@ package struct StoreMedia: CommandPayload {
             return .append([.mediaStored(fact)], .done)
         }
     }
+
+    /// An empty file takes a block and an inode, too, on every node and in every backup.
+    private static func filesMax(within bytes: UInt64) -> UInt64 { max(100, bytes / (64 << 10)) }
 
     /// Why a user may not upload a file under an ID; asked before the upload, too.
     package static func refusal(

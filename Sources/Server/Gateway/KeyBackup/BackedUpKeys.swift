@@ -3,7 +3,6 @@ import Homeserver
 import Identity
 import MatrixModel
 import Reading
-import Synchronization
 
 /// `/_matrix/client/v3/room_keys/keys`, of all rooms, of one, or of one session
 /// <https://spec.matrix.org/v1.19/client-server-api/#server-side-key-backups>
@@ -26,38 +25,17 @@ extension Endpoint {
         try await call.backUp([try call.key(try call.body(), call.keyID)])
     }
 
-    static let getAllKeys = Endpoint(.get, "/room_keys/keys") { call in
-        var room: String?
-        var writer = JSONWriter()
-        writer.beginObject()
-        writer.key("rooms")
-        writer.beginObject()
-        try await call.readKeys(in: nil) { id, key in
-            if room != id.roomID {
-                if room != nil { writer.endSessions() }
-                room = id.roomID
-                writer.key(id.roomID)
-                writer.beginSessions()
-            }
-            writer.key(id.sessionID)
-            writer.raw(key)
-        }
-        if room != nil { writer.endSessions() }
-        writer.endObject()
-        writer.endObject()
-        return Reply(writer.finish())
-    }
+    static let getAllKeys = Endpoint(
+        .get,
+        "/room_keys/keys",
+        work: .respond { try await $0.backedUpKeys(in: nil) }
+    )
 
-    static let getRoomKeys = Endpoint(.get, "/room_keys/keys/{roomId}") { call in
-        var writer = JSONWriter()
-        writer.beginSessions()
-        try await call.readKeys(in: call.path("roomId")) { id, key in
-            writer.key(id.sessionID)
-            writer.raw(key)
-        }
-        writer.endSessions()
-        return Reply(writer.finish())
-    }
+    static let getRoomKeys = Endpoint(
+        .get,
+        "/room_keys/keys/{roomId}",
+        work: .respond { try await $0.backedUpKeys(in: $0.path("roomId")) }
+    )
 
     static let getKey = Endpoint(.get, "/room_keys/keys/{roomId}/{sessionId}") { call in
         let (view, version) = try await call.keyBackup()
@@ -83,17 +61,6 @@ extension Endpoint {
 /// One kilobyte is usual.
 private let dataBytesMax = 4 << 10
 
-/// Whether somebody is being told a large backup: it is in memory as a whole, so one at a time is.
-private let largeBackup = Mutex(false)
-
-extension Bool {
-    /// Says whether it was free, and takes it.
-    fileprivate mutating func exchange(_ new: Bool) -> Bool {
-        defer { self = new }
-        return !self
-    }
-}
-
 extension Call {
     fileprivate var keyID: BackedUpKeyID {
         BackedUpKeyID(roomID: path("roomId"), sessionID: path("sessionId"))
@@ -108,7 +75,7 @@ extension Call {
         return try version(text)
     }
 
-    fileprivate func keyBackup() async throws -> (view: ReadView, version: UInt64) {
+    func keyBackup() async throws -> (view: ReadView, version: UInt64) {
         let version = try wantedVersion()
         let view = try await latest(user)
         guard try view.keyBackup(of: user, version) != nil else { throw MatrixError.noKeyBackup }
@@ -152,29 +119,6 @@ extension Call {
         )
     }
 
-    /// Reads keys of a backup bit by bit. Others have their turn in between, and each bit but the first counts as
-    /// one more request.
-    fileprivate func readKeys(
-        in room: String?,
-        _ body: (BackedUpKeyID, _ key: [UInt8]) -> Void
-    ) async throws {
-        let (view, version) = try await keyBackup()
-        func read(after last: BackedUpKeyID?) throws -> BackedUpKeyID? {
-            try view.backedUpKeys(of: user, version, in: room, after: last, body)
-        }
-        var next = try read(after: nil)
-        guard next != nil else { return }
-        guard largeBackup.withLock({ $0.exchange(true) }) else {
-            throw MatrixError.limitExceeded(retryAfterMilliseconds: 1_000)
-        }
-        defer { largeBackup.withLock { $0 = false } }
-        while let last = next {
-            gateway.countAsRequest(by: user)
-            await Task.yield()
-            next = try read(after: last)
-        }
-    }
-
     /// Answers with what the backup holds then. What goes into more than one record counts as more than one request.
     fileprivate func backUp(_ keys: [BackUpKeys.Key]) async throws -> Reply {
         let version = try wantedVersion()
@@ -208,18 +152,5 @@ extension Call {
             last = some.last
             gateway.countAsRequest(by: user)
         }
-    }
-}
-
-extension JSONWriter {
-    fileprivate mutating func beginSessions() {
-        beginObject()
-        key("sessions")
-        beginObject()
-    }
-
-    fileprivate mutating func endSessions() {
-        endObject()
-        endObject()
     }
 }

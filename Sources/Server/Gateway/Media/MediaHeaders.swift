@@ -31,7 +31,9 @@ enum MediaHeaders {
 
     static func disposition(type: String, name: String) -> String {
         let essence = type.prefix { $0 != ";" }.lowercased().filter { $0 != " " }
-        let disposition = shown.contains(essence) ? "inline" : "attachment"
+        // Of several types, browsers take the last.
+        let isOne = !type.utf8.drop { $0 != UInt8(ascii: ",") }.contains(UInt8(ascii: "/"))
+        let disposition = isOne && shown.contains(essence) ? "inline" : "attachment"
         guard !name.isEmpty else { return disposition }
         let isPlain = name.utf8.allSatisfy { byte in
             0x20..<0x7f ~= byte && byte != UInt8(ascii: "\"") && byte != UInt8(ascii: "\\")

@@ -114,6 +114,7 @@ extension Call {
         while let bytes = try await request.incoming?.next() {
             // Of a body without a length nothing was known before.
             try space.take(upTo: UInt64(writer.size + bytes.count))
+            try gateway.media.checkSpace()
             try writer.append(bytes)
         }
         let size = UInt64(writer.size)

@@ -233,7 +233,7 @@ struct MediaTests {
 
     @Test("What somebody is just uploading takes of their space, and nobody else's")
     func underWay() {
-        let uploads = UploadsUnderWay()
+        let uploads = AmountsUnderWay()
         #expect(uploads.take(60, for: "a", of: 100))
         #expect(!uploads.take(41, for: "a", of: 100))
         #expect(uploads.take(41, for: "b", of: 100))
