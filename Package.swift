@@ -295,6 +295,7 @@ let package = Package(
             name: "micro-benchmarks",
             dependencies: [
                 "Primitives", "Raft", "MatrixModel", "KeyValue", "RocksKeyValue", "MessageLog",
+                "AuditLog", "AuditTrail", "Encryption", "KeyFiles",
             ],
             path: "Tests/Benchmarks/Micro",
             swiftSettings: settings
@@ -370,6 +371,11 @@ let package = Package(
             at: "Server/ConfigurationTests",
             ["Configuration", "Keyspace"]
         ),
+        tests(
+            "AuditTrailTests",
+            at: "Server/AuditTrailTests",
+            ["AuditTrail", "AuditLog", "AdminProtocol", "Encryption", "KeyFiles"]
+        ),
         tests("AdminProtocolTests", at: "Server/AdminProtocolTests", ["AdminProtocol"]),
         tests("ObservabilityTests", at: "Server/ObservabilityTests", ["Observability", logging]),
         tests(
@@ -403,7 +409,7 @@ let package = Package(
             at: "Core/HomeserverTests",
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Projections",
+                "Encryption", "Projections", "AuditLog",
             ]
         ),
         tests(

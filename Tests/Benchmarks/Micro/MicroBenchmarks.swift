@@ -19,24 +19,25 @@ enum MicroBenchmarks {
             case "--folder":
                 guard let path = arguments.next() else { usage() }
                 folder = path
-            case "json", "raft", "append": parts.append(argument)
+            case "json", "raft", "append", "audit": parts.append(argument)
             default: usage()
             }
         }
-        if parts.isEmpty { parts = ["json", "raft", "append"] }
+        if parts.isEmpty { parts = ["json", "raft", "append", "audit"] }
         for part in parts {
             switch part {
             case "json": try JSONBenchmark().run(seconds: seconds / 2)
             case "raft":
                 var benchmark = try ReplicationBenchmark()
                 try benchmark.run(seconds: seconds / 2)
+            case "audit": try measureAudit(seconds: seconds, in: folder)
             default: try AppendBenchmark(folder: folder).run(seconds: seconds)
             }
         }
     }
 
     private static func usage() -> Never {
-        print("usage: micro-benchmarks [json|raft|append]... [--seconds N] [--folder DIR]")
+        print("usage: micro-benchmarks [json|raft|append|audit]... [--seconds N] [--folder DIR]")
         exit(64)
     }
 }

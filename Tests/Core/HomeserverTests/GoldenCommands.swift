@@ -1,3 +1,4 @@
+import AuditLog
 import Encryption
 import Homeserver
 import MatrixModel
@@ -9,6 +10,11 @@ private let room = "!r:t"
 private let time: UInt64 = 1_700_000_000_000
 private let empty = Array("{}".utf8)
 private let anna = Member(userID: alice, keyID: 300, displayName: "Anna", avatarURL: nil)
+private let draft = LineDraft(
+    AuditAct("a", actor: alice, details: [AuditDetail("n", "v")]),
+    month: MonthKeys(month: 1, names: 2, details: 3),
+    actorKey: 4
+)
 private let phone = AddDevice(
     userID: alice,
     deviceID: "DEV",
@@ -332,6 +338,21 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                 LockAccount(userID: alice, for: .byAdministrator, isLocked: true)
             ),
             hex: "39010440613a740101"
+        ),
+        GoldenCommand(
+            action: .audited(Audited(.beginMonth(BeginMonth(5)), draft)),
+            hex: "7801016104646f6e65010440613a74000000000001016e01760001020304007b0105"
+        ),
+        GoldenCommand(
+            action: .noteActs(NoteActs([draft])),
+            hex: "790101016104646f6e65010440613a74000000000001016e0176000102030400"
+        ),
+        GoldenCommand(action: .signCheckpoint(SignCheckpoint(seed: 1)), hex: "7a0101"),
+        GoldenCommand(action: .beginMonth(BeginMonth(300)), hex: "7b01ac02"),
+        GoldenCommand(action: .setAuditMemo(SetAuditMemo("n", "v")), hex: "7c01016e0176"),
+        GoldenCommand(
+            action: .countFailures(CountFailures([.init(time: 6, count: 7, draft: draft)])),
+            hex: "7d01010607016104646f6e65010440613a74000000000001016e0176000102030400"
         ),
         GoldenCommand(
             action: .setForeignAccount(SetForeignAccount("n", userID: alice, basis: nil)),

@@ -248,6 +248,13 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             fact: .accountLocked(AccountLocked(userID: alice, locks: .byDirectory)),
             hex: "45010440613a7402"
         ),
+        GoldenFact(fact: .auditLineAdded(AuditLineAdded(leaf: [1, 2])), hex: "7801020102"),
+        GoldenFact(fact: .checkpointSigned(CheckpointSigned(note: "n")), hex: "7901016e"),
+        GoldenFact(
+            fact: .monthBegun(MonthBegun(MonthKeys(month: 300, names: 2, details: 3))),
+            hex: "7a01ac020203"
+        ),
+        GoldenFact(fact: .auditMemoSet(AuditMemoSet("n", [9])), hex: "7b01016e0109"),
         GoldenFact(
             fact: .foreignAccountSet(ForeignAccountSet("n", userID: alice)),
             hex: "4a01016e010440613a74"

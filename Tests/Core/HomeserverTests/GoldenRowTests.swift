@@ -1,3 +1,4 @@
+import AuditLog
 import Encryption
 import Homeserver
 import Keyspace
@@ -43,6 +44,14 @@ struct GoldenRowTests {
         try check(GoldenDesks.list, "01" + GoldenDesks.listHex)
         try check(GoldenDesks.trial, "01" + GoldenDesks.trialHex)
         try check(GoldenDesks.approval, "01" + GoldenDesks.approvalHex)
+    }
+
+    @Test("Rows of the record")
+    func record() throws {
+        try check(MonthKeys(month: 300, names: 2, details: 3), "01ac020203")
+        var tree = MerkleTree()
+        tree.append(.zero)
+        try check(AuditTreeRow(tree), "010000000000000001" + String(repeating: "00", count: 32))
     }
 
     @Test("Rows of a partition itself")

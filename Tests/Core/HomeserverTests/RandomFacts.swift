@@ -229,6 +229,14 @@ struct RandomFacts {
         case 11 where below(2) == 0:
             return .erasureSet(ErasureSet(id: "e\(below(3))", row: below(2) == 0 ? nil : .golden))
         case 11: return .roomForgotten(RoomForgotten(userID: user, roomID: room()))
+        case 12 where below(2) == 0:
+            let month = MonthKeys(month: UInt64(below(3)), names: 1, details: 2)
+            let ofRecord: [Fact] = [
+                .auditLineAdded(AuditLineAdded(leaf: mac())),
+                .checkpointSigned(CheckpointSigned(note: user)), .monthBegun(MonthBegun(month)),
+                .auditMemoSet(AuditMemoSet(user, below(2) == 0 ? [] : mac())),
+            ]
+            return ofRecord[below(ofRecord.count)]
         case 12 where below(3) == 0:
             let codes = (0..<below(4)).map { _ in ExpiringName(mac(), until: milliseconds) }
             return .codesSpent(CodesSpent(userID: user, codes: codes))

@@ -94,7 +94,7 @@ struct ReplayTests {
         let entries = RandomFacts.entries(Self.count, seed: 1)
         let kinds = Set(entries.flatMap { $0.facts.map { type(of: $0.payload).kind } })
         // 64 and 65 never reach a fold as they are.
-        #expect(kinds.count == 64)
+        #expect(kinds.count == 68)
         let store = makeStore()
         try fold(entries[...], into: store) { 1 }
         // Of no fact: the floor of an outbox comes with a loss that was accepted, the partition's group

@@ -6,6 +6,7 @@ import time
 from harness.history import page_to_start
 from harness.loops import LoopDisk, require
 from harness.matrix import Client, Refused
+from harness.record import line, lines
 from harness.suite import test
 
 DISK_MEGABYTES = 192
@@ -69,6 +70,7 @@ def reserve(context):
             anna = Client.register(node.port, "anna")
             room = anna.create_room()
             other = anna.create_room()
+            upload = anna.post("/_matrix/media/v3/upload", {"any": "bytes"})["content_uri"]
             told = [anna.send(room, "before", "before")]
             filler = _fill(disk.mount_point, (LOW_MEGABYTES // 2) << 20)
 
@@ -112,6 +114,10 @@ def reserve(context):
             _wait_for(lambda: not redacts(told[0]), 30, "redactions are refused")
             assert "E-DISK-CRITICAL" in node.log_text(), node.log_tail()
             page_to_start(anna, room)
+            # The reserve is for who makes room, and for their lines.
+            node.cli("media", "purge", upload)
+            line(node, "media.purge", outcome="done", files_removed="1")
+            assert [one["outcome"] for one in lines(node, "user.create")] == ["failed"]
             _make_room(more)
             _wait_for(lambda: redacts(told[0]), 30, "redactions pass again")
             _make_room(filler)

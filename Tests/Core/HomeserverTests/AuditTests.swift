@@ -1,0 +1,107 @@
+import AuditLog
+import Encryption
+import Homeserver
+import MatrixModel
+import Primitives
+import Projections
+import Testing
+
+@Suite("Acts and their lines")
+struct AuditTests {
+    private let anna = "@anna:t.example"
+    private let month = MonthKeys(month: 1, names: 50, details: 51)
+
+    private func read(_ leaf: [UInt8], without gone: [UInt64] = []) throws -> [String] {
+        let line = try #require(AuditLine(leaf))
+        let openers = line.openers { id in
+            guard !gone.contains(id), case .found(let key) = NumberedKeys().key(id) else {
+                return nil
+            }
+            return key
+        }
+        return line.opened(with: openers).map(\.value)
+    }
+
+    private func leaves(in outcome: Leader.Outcome) throws -> [[UInt8]] {
+        try (outcome.facts ?? []).compactMap { fact in
+            guard case .outboxQueued(let queued) = fact, queued.target == PartitionID.audit.raw
+            else { return nil }
+            var reader = ByteReader(queued.message)
+            guard case .auditLineAdded(let added) = try Fact(from: &reader) else { return nil }
+            return added.leaf
+        }
+    }
+
+    @Test("An act and its line are one entry, and each part of the line goes with its own keys")
+    func together() throws {
+        var leader = try Leader(withAccount: anna)
+        let act = AuditAct(
+            "user.lock",
+            actor: "@sam:t",
+            role: "owner",
+            address: "::1",
+            subject: anna
+        )
+        let lock = LockAccount(userID: anna, for: .byAdministrator, isLocked: true)
+        let draft = LineDraft(act, month: month, actorKey: 9, subjectKey: 1)
+        let command = Command.Action.audited(Audited(.lockAccount(lock), draft))
+        let leaf = try #require(try leaves(in: leader.run(command)).first)
+        #expect(try leader.reader.account(anna)?.locks == .byAdministrator)
+        let (gone, rest) = (AuditLine.erased, ["owner", "open", "locked"])
+        #expect(try read(leaf) == ["@sam:t", "::1", anna] + rest)
+        #expect(try read(leaf, without: [9]) == ["@sam:t", gone, anna] + rest)
+        #expect(try read(leaf, without: [1]) == ["@sam:t", "::1", gone] + rest)
+        #expect(try read(leaf, without: [51]) == ["@sam:t", gone, gone] + rest)
+        #expect(try read(leaf, without: [50, 51]) == [gone, gone, gone] + rest)
+        #expect(try leader.run(command).facts == nil, "nothing happened the second time")
+    }
+
+    @Test("The line of a new account goes with that account's key")
+    func newAccount() throws {
+        var leader = try Leader(seed: 1)
+        let create = Command.Action.createAccount(
+            CreateAccount(userID: anna, passwordHash: "", isAdministrator: false, device: nil)
+        )
+        let draft = LineDraft(try #require(create.ownAct), month: month)
+        let leaf = try #require(try leaves(in: leader.run(.audited(Audited(create, draft)))).first)
+        #expect(try read(leaf).first == anna)
+        #expect(try read(leaf, without: [1]).first == AuditLine.erased)
+    }
+
+    @Test("A full disk takes the lines of acts, and none of strangers or of who was refused")
+    func reserve() throws {
+        var leader = try Leader(seed: 1, of: .audit)
+        leader.space = .critical
+        let refused = LineDraft(AuditAct("user.lock", .refused), month: month)
+        #expect(try leader.run(.noteActs(NoteActs([refused]))).rejection == .storageFull)
+        let failures = CountFailures([.init(time: 0, count: 1, draft: refused)])
+        #expect(try leader.run(.countFailures(failures)).rejection == .storageFull)
+        #expect(try leader.run(.beginMonth(BeginMonth(2))).facts != nil)
+        _ = try leader.run(.noteActs(NoteActs([LineDraft(AuditAct("a", .begun), month: month)])))
+        #expect(try leader.reader.auditTree().size == 1)
+    }
+
+    @Test("What three nodes counted of one account, network and minute is one line")
+    func failures() throws {
+        var leader = try Leader(seed: 1, of: .audit)
+        for (count, network) in [(5, "a"), (6, "a"), (7, "a"), (1, "b")] as [(UInt64, String)] {
+            let draft = LineDraft(AuditAct("login", .failed, address: network), month: month)
+            let tally = CountFailures.Tally(time: 1_699_999_940_000, count: count, draft: draft)
+            _ = try leader.run(.countFailures(CountFailures([tally])))
+        }
+        for _ in 0..<20 { _ = try leader.run(.countFailures(CountFailures([]))) }
+        let lines = try leader.reader.auditLines(0..<9).map { try read($0).joined(separator: " ") }
+        #expect(lines.sorted() == ["a 18", "b 1"])
+        #expect(try !leader.reader.hasWaitingFailures())
+    }
+
+    @Test("No detail gets older than 90 days, and no name goes before its year")
+    func ages() {
+        let day: UInt64 = 86_400_000
+        #expect(MonthKeys.month(at: 30 * day) == 1 && MonthKeys.month(at: 60 * day - 1) == 1)
+        #expect(month.expired(at: 120 * day - 1, namesDays: 365) == [])
+        #expect(month.expired(at: 120 * day, namesDays: 365) == [51])
+        #expect(month.expired(at: 425 * day - 1, namesDays: 365) == [51])
+        #expect(month.expired(at: 425 * day, namesDays: 365) == [51, 50])
+    }
+}

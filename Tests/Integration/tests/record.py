@@ -1,0 +1,233 @@
+"""The record: what stands in it and what never does, what it forgets, and who else gets it."""
+
+import json
+import os
+import pwd
+import signal
+import socket
+import subprocess
+import threading
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+from harness.clock import ahead
+from harness.cluster import Cluster
+from harness.matrix import Client
+from harness.node import binary
+from harness.record import Rsyslog, audit, eventually, line, lines, proven_by_go
+from harness.sites import Certificate
+from harness.suite import test
+
+ERASED = "(erased)"
+DAY = 86_400
+
+
+def _offline(*words):
+    done = subprocess.run([binary("warbler"), "audit", *words, "--json"], capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return json.loads(done.stdout)
+
+
+def _lock_and_unlock(node, name, times=1):
+    """Two lines each time, without a process for each."""
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(node.socket)
+        with connection.makefile("rw") as file:
+            for command in ["user.lock", "user.unlock"] * times:
+                print(json.dumps({"command": command, "arguments": {"name": name}}), file=file, flush=True)
+                answer = json.loads(file.readline())
+                assert answer["ok"], answer
+
+
+@contextmanager
+def _meanwhile(*bodies):
+    """Runs each again and again. What fails there fails here."""
+    over = threading.Event()
+
+    def repeat(body):
+        while not over.is_set():
+            body()
+
+    with ThreadPoolExecutor(len(bodies)) as threads:
+        running = [threads.submit(repeat, body) for body in bodies]
+        try:
+            yield
+        finally:
+            over.set()
+    for one in running:
+        one.result()
+
+
+@test("the record says who did what, forgets people and years, and Go's tlog proves it all the same", seconds=180)
+def life(context):
+    node = context.node().start()
+    anna, bert = node.create_account("anna", "her secret words"), Client.register(node.port, "bert")
+    phone = Client.login(node.port, "anna", "her secret words")
+    assert line(node, "login", actor=anna, address="127.0.0.1", device=phone.device)["method"] == "password"
+    # As sudo leaves it. Where the kernel knows that somebody else logged in here, it is they.
+    login = Path("/proc/self/loginuid")
+    behind = int(login.read_text()) if login.exists() else os.getuid()
+    behind = 1 if behind in (os.getuid(), 2**32 - 1) else behind
+    words = [binary("warbler"), "user", "lock", "anna", "--socket", node.socket]
+    subprocess.run(words, env={"SUDO_UID": "1"}, check=True, capture_output=True)
+    root = f"unix:{pwd.getpwuid(behind).pw_name}"
+    lock = line(node, "user.lock", actor=root, role="owner", subject=anna, before="open", after="locked")
+    came = line(node, "account.register", actor=bert.user)
+    node.cli("keys", "rotate")
+    assert [one["outcome"] for one in lines(node, "keys.rotate")] == ["begun", "done"]
+    assert {one["outcome"] for one in lines(node, "audit.list")} == {"begun", "done"}
+    node.cli("user", "lock", "nobody", check=False)
+    line(node, "user.lock", outcome="failed", code="M_NOT_FOUND")
+
+    node.stop()
+    node.settings = {"server": {"registration": "token", "registration_token": "a-secret-of-the-settings"}}
+    node.write_config()
+    node.start()
+    line(node, "config.change", setting="server.registration", before="open", after="token")
+    assert [one["outcome"] for one in lines(node, "node.start")] == ["begun", "done"] * 2
+    first, last = context.scratch / "first", context.scratch / "last"
+    kept = audit(node, "export", first, "--with-names")["lines"]
+    everything = _offline("list", "--export", first, "--count", "10000")["lines"]
+    assert len(everything) == kept and lock in everything
+    for secret in ("her secret words", "a-secret-of", phone.token, bert.token):
+        assert secret not in json.dumps(everything)
+    leaves = b"".join(file.read_bytes() for file in (first / "tile/entries").rglob("*") if file.is_file())
+    for personal in (anna, bert.user, phone.device, root):
+        assert personal.encode() not in leaves, personal
+
+    def shown(one, *names):
+        now = audit(node, "show", one["number"])
+        return [now[name] for name in names]
+
+    _lock_and_unlock(node, "bert", 270)
+    node.cli("user", "deactivate", "anna", "--erase", "--yes")
+    assert shown(lock, "actor", "subject") == [root, ERASED]
+    assert audit(node, "list", "--who", "anna")["lines"] == []
+    assert shown(came, "actor", "address") == [bert.user, "127.0.0.1"]
+    for days, actor in ((364, root), (396, ERASED)):
+        node.stop()
+        node.wrapper = ahead(context, days * DAY)
+        node.start()
+        wanted = [ERASED, ERASED, actor]
+        eventually(lambda: shown(came, "actor", "address") + shown(lock, "actor") == wanted, f"{days} days")
+    line(node, "audit.forget")
+
+    size = audit(node, "export", last)["lines"]
+    node.cli("rebuild")
+    node.stop()
+    assert _offline("show", str(size), "--export", last)["number"] == size
+    verdict = _offline("verify", last, "--checkpoint", first / "checkpoint")
+    assert verdict["proven_up_to"] == kept and f"lines {kept + 1} to {size}" in verdict["unproven"], verdict
+    assert proven_by_go(context, last, first / "checkpoint") == size > 512
+    context.note(f"{size} lines")
+
+
+@test("the record takes a flood of failed logins as a few lines, while an administrator acts", seconds=240)
+def flood(context):
+    # Each one gets as far as the account, where all but a few are refused without a hash.
+    limits = {"login_per_account_per_second": 1, "login_per_account_burst": 3}
+    cluster = Cluster(context, 3, settings={"rate_limits": limits})
+    a, b, c = nodes = cluster.running()
+    anna = a.create_account("anna", "a long password")
+    a.create_account("bert", "a long password")
+    c.stop()
+    c.wrapper = ahead(context, 3_600)
+    c.start()
+    for node in nodes:
+        node.cli("user", "show", "anna")
+    guesses = []
+
+    def guesser(node, name):
+        connection = node.connect()
+
+        def guess():
+            body = {"type": "m.login.password", "user": name, "password": "a wrong one"}
+            assert connection.request("POST", "/_matrix/client/v3/login", body).status in (403, 429)
+            guesses.append(name)
+
+        return guess
+
+    began = time.monotonic()
+    # Who is refused again and again is answered late: it takes many connections.
+    with _meanwhile(*(guesser(node, name) for node in nodes for name in ["anna"] * 80 + ["my-password"])):
+        _lock_and_unlock(c, "bert", 10)
+        eventually(lambda: len(guesses) > context.pick(3_000, 60_000), "the flood", 180)
+    rate = len(guesses) / (time.monotonic() - began)
+
+    def all_counted():
+        failed = lines(b, "login", outcome="failed")
+        return sum(int(one["count"]) for one in failed) >= len(guesses) and failed
+
+    failed = eventually(all_counted, "the minute's end", 150)
+    counts = Counter()
+    for one in failed:
+        counts[one.get("subject")] += int(one["count"])
+    assert counts == {anna: guesses.count("anna"), None: guesses.count("my-password")}, failed
+    assert len({(one["time"], one.get("subject"), one["address"]) for one in failed}) == len(failed), failed
+    acts = lines(b, "user.lock")
+    soon = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 60))
+    assert len(acts) == 10 and all(one["time"] < soon for one in acts + failed), acts + failed
+    assert len(lines(b, "cluster.join")) == 2
+    context.note(f"{len(guesses)} failed logins, {rate:.0f} a second, in {len(failed)} lines")
+
+
+@test("rsyslog, killed under load and away for long, lacks no line of the record", seconds=300, seconds_long=1_200)
+def syslog(context):
+    receiver = Rsyslog(context.scratch / "rsyslog")
+    cluster = Cluster(context, 3, settings={"audit": receiver.settings})
+    node = cluster.nodes["a"]
+    node.create_account("bert", "a long password")
+
+    def status():
+        return audit(node, "status", check=False)
+
+    def load():
+        _lock_and_unlock(node, "bert")
+        time.sleep(0.1)
+
+    with _meanwhile(load):
+        with receiver:
+            node.cli("report", "close", "x\n<13>1 - - forged - - - \x1b[2J\u202e", check=False)
+            eventually(receiver.numbers, "the first lines")
+            if context.long:
+                eventually(lambda: status()["syslog"]["delivered_up_to"] > 1_500, "lines that go no more", 400)
+            # What it is sent from here on, it never reads.
+            receiver.process.send_signal(signal.SIGSTOP)
+            size = status()["lines"]
+            eventually(lambda: status()["lines"] > size + 60, "lines that are lost with it")
+        eventually(lambda: status()["syslog"]["trouble"], "word of it")
+        time.sleep(context.pick(60, 600))
+    # Another node has to go on.
+    for one in cluster.running():
+        partitions = json.loads(one.cli("status", "--json").stdout)["partitions"]
+        if any(each["leader"] and each["partition"] == "audit" for each in partitions):
+            one.kill()
+            break
+    node = cluster.running()[0]
+    size = line(node, "audit.list")["number"]
+    with receiver:
+        eventually(lambda: receiver.numbers() >= set(range(1, size + 1)), f"all of {size} lines")
+        eventually(lambda: not status()["syslog"]["trouble"], "word that it is back")
+        eventually(lambda: any("checkpoint" in one for one in receiver.messages()), "a checkpoint")
+    nasty = next(one for one in receiver.messages() if one.get("action") == "report.close")
+    assert nasty["subject"] == "x\ufffd<13>1 - - forged - - - \ufffd[2J\ufffd", nasty
+    context.note(f"{size} lines in {len(receiver.messages())} messages")
+
+
+@test("a syslog receiver with another certificate gets nothing of the record", seconds=120)
+def stranger(context):
+    with Rsyslog(context.scratch / "rsyslog") as receiver:
+        other = Certificate(context.scratch, ["localhost"])
+
+        def listens():
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", receiver.port)) == 0
+
+        eventually(listens, "rsyslog")
+        node = context.node(settings={"audit": {**receiver.settings, "syslog_ca_file": str(other.chain)}}).start()
+        trouble = eventually(lambda: audit(node, "status", check=False)["syslog"]["trouble"], "word of it")
+        assert "CERTIFICATE_VERIFY_FAILED" in trouble and not receiver.messages(), trouble
+        assert node.cli("audit", "status", check=False).returncode == 2

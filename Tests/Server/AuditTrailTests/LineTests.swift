@@ -1,0 +1,85 @@
+import AdminProtocol
+import AuditLog
+import AuditTrail
+import Encryption
+import Testing
+
+@Suite("A line of the record")
+struct LineTests {
+    private func key(_ id: UInt64) -> SecretKey {
+        SecretKey([UInt8](repeating: UInt8(id), count: 32))
+    }
+
+    private func part(_ details: [AuditDetail], _ kind: SealedPart.Kind) -> SealedPart {
+        let salt = [UInt8](repeating: 3, count: 16)
+        return .sealing(details, as: kind, month: (1, key(1)), person: (2, key(2)), salt: salt)
+    }
+
+    @Test("It has the bytes that another implementation made, and opens with both keys only")
+    func sealing() throws {
+        let line = AuditLine(
+            time: 5,
+            action: "user.lock",
+            outcome: "done",
+            details: [AuditDetail("after", "locked")],
+            sealed: [part([AuditDetail("subject", "@a:t")], .subject)]
+        )
+        let golden = """
+            {"version":1,"time":5,"action":"user.lock","outcome":"done","details":{"after":"locked"},\
+            "sealed":{"subject":"AAAAAAAAAAEDAwMDAwMDAwMDAwMDAwMDwjdEf41uDn+O39GWqjNYlIajGDQF\
+            Ytxy80g1QywkvLOtJ+7h2cGVdtos0emoCfdjX5bi4S/lpiFGf/b0Bp9JgithRCUdq1Sx"}}
+            """
+        #expect(String(decoding: line.encoded, as: UTF8.self) == golden)
+        #expect(AuditLine(line.encoded) == line)
+        for gone in 0...2 as ClosedRange<UInt64> {
+            let opened = line.opened(with: line.openers { $0 == gone ? nil : key($0) })
+            #expect(opened.first?.value == (gone == 0 ? "@a:t" : AuditLine.erased))
+        }
+    }
+
+    @Test("Whatever is put into it, it fits into a bundle", arguments: ["\"", "\u{1}", "𝄞"])
+    func size(letter: String) {
+        let text = String(repeating: letter, count: 700)
+        let many = (0..<40).map { AuditDetail("\($0)" + text, text) }
+        let two = Array(many[..<2])
+        let sealed = [part(two, .actor), part(two, .address), part(many, .subject)]
+        let line = AuditLine(time: .max, action: text, outcome: text, details: many, sealed: sealed)
+        #expect(line.encoded.count <= UInt16.max)
+    }
+
+    @Test("Syslog gets one message for it, with nothing in it but printable ASCII")
+    func syslog() throws {
+        let nasty = "a\r\n99 <13>1 \u{1B}[2J\u{0}\u{85}\u{202E}\"] 𝄞é"
+        let line = AuditLine(
+            time: 0,
+            action: nasty,
+            outcome: "failed",
+            details: [.init("x", nasty)]
+        )
+        let frame = SyslogFormat(host: "t").frame(ShownLine(line.encoded, at: 6) { _ in nil })
+        #expect(frame.allSatisfy { (0x20..<0x7F).contains($0) })
+        let words = String(decoding: frame, as: UTF8.self).split(separator: " ", maxSplits: 9)
+        #expect(Int(words[0]) == frame.count - words[0].count - 1)
+        #expect(words[1] == "<108>1" && words[8] == "sequenceId=\"7\"]")
+        let said = try #require(try AdminValue(parsing: String(words[9]))["x"]?.string)
+        #expect(said.hasPrefix("a\u{FFFD}\u{FFFD}99") && said.hasSuffix("\u{FFFD}\"] 𝄞é"))
+    }
+
+    @Test("Searches that go on from each other find each line once")
+    func search() throws {
+        var (before, found): (AdminValue, [Int64]) = (10_000, [])
+        while before != .null {
+            let search = try LineSearch(["action": "user", "count": 37, "before": before])
+            let page = search.run(in: 700) { range in
+                range.map { index in
+                    let action = index % 3 == 0 ? "user.lock" : "users"
+                    let line = AuditLine(time: 0, action: action, outcome: "done")
+                    return ShownLine(line.encoded, at: index) { _ in nil }
+                }
+            }
+            found = (page["lines"]?.array ?? []).compactMap { $0["number"]?.integer } + found
+            before = page["more_before"] ?? .null
+        }
+        #expect(found == Array(stride(from: 1, through: 700, by: 3)))
+    }
+}
