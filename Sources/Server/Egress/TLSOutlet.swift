@@ -33,7 +33,6 @@ package final class TLSOutlet: Sendable {
             tls.privateKey = .privateKey(try NIOSSLPrivateKey(file: file, format: .pem))
         }
         let context = try NIOSSLContext(configuration: tls)
-        let name = EgressAddress(settings.host) == nil ? settings.host : nil
         channel = try ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .channelOption(
                 .tcpOption(.init(rawValue: TCP_USER_TIMEOUT)),
@@ -42,7 +41,7 @@ package final class TLSOutlet: Sendable {
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try channel.pipeline.syncOperations.addHandler(
-                        NIOSSLClientHandler(context: context, serverHostname: name)
+                        NIOSSLClientHandler.calling(settings.host, with: context)
                     )
                 }
             }

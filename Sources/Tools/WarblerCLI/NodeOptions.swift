@@ -67,7 +67,12 @@ struct NodeOptions: ParsableArguments {
     /// Asks the node and waits for its answer.
     func call(_ command: String, _ arguments: AdminValue = .object([])) throws -> AdminValue {
         let request = AdminRequest(command: command, arguments: arguments)
-        if let login = try login() { return try call(request, by: login) }
+        if let login = try login() {
+            let answer = try call(request, by: login)
+            // Afterwards, so that it has seen this act's line.
+            login.bearWitness()
+            return answer
+        }
         let path = try socketPath()
         let progress = ProgressLine(isShown: !json)
         do throws(AdminClient.Problem) {

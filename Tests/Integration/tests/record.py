@@ -31,15 +31,22 @@ def _offline(*words):
     return json.loads(done.stdout)
 
 
-def _lock_and_unlock(node, name, times=1):
-    """Two lines each time, without a process for each."""
+def _ask(node, commands):
+    """Their answers, without a process for each."""
+    answers = []
     with socket.socket(socket.AF_UNIX) as connection:
         connection.connect(node.socket)
         with connection.makefile("rw") as file:
-            for command in ["user.lock", "user.unlock"] * times:
-                print(json.dumps({"command": command, "arguments": {"name": name}}), file=file, flush=True)
-                answer = json.loads(file.readline())
-                assert answer["ok"], answer
+            for command, arguments in commands:
+                print(json.dumps({"command": command, "arguments": arguments}), file=file, flush=True)
+                answers.append(json.loads(file.readline()))
+    return answers
+
+
+def _lock_and_unlock(node, name, times=1):
+    """Two lines each time."""
+    for answer in _ask(node, [("user.lock", {"name": name}), ("user.unlock", {"name": name})] * times):
+        assert answer["ok"], answer
 
 
 @contextmanager
@@ -81,6 +88,8 @@ def life(context):
     assert {one["outcome"] for one in lines(node, "audit.list")} == {"begun", "done"}
     node.cli("user", "lock", "nobody", check=False)
     line(node, "user.lock", outcome="failed", code="M_NOT_FOUND")
+    _ask(node, [("report.close", {"name": "a decoy", "id": "the report"})])
+    line(node, "report.close", subject="the report")
 
     node.stop()
     node.settings = {"server": {"registration": "token", "registration_token": "a-secret-of-the-settings"}}

@@ -8,11 +8,15 @@ extension AuditAct {
     /// Arguments that say nothing of anybody. What is in none of these lists is not recorded.
     private static let plain = [
         "admin", "erase", "force", "release", "keep_sessions", "provider", "role", "listener",
-        "edit",
-        "line", "from", "names", "to", "words",
+        "edit", "line", "from", "names", "to", "words",
     ]
-    /// What a command is about: the first that it has.
-    private static let subjects = ["name", "room_id", "uri", "id", "who", "target", "file"]
+    /// Which argument says what a command is about, by its noun: the first that it has. A needless one says nothing.
+    private static let subjects: [Substring: [String]] = [
+        "user": ["name"], "role": ["name"], "cluster": ["name"], "keys": ["room_id"],
+        "media": ["uri", "name"],
+        "report": ["id"], "approval": ["id"], "audit": ["who"], "backup": ["target"],
+        "snapshot": ["file"],
+    ]
     private static let sealed = ["subject", "address", "addresses", "networks"]
 
     /// What a command of `warbler` is in the record.
@@ -35,10 +39,14 @@ extension AuditAct {
         personal = Self.sealed.compactMap { name in
             said(name).map { AuditDetail("with_\(name)", $0) }
         }
-        guard let kind = Self.subjects.first(where: { said($0) != nil }), let about = said(kind)
+        var kinds = Self.subjects[noun] ?? []
+        // All of somebody's files are meant wherever somebody is named.
+        if noun == "media", action != "media.quarantine" { kinds.reverse() }
+        guard let kind = kinds.first(where: { request.arguments[$0]?.string != nil }),
+            let about = said(kind)
         else { return }
         switch kind {
-        case "name" where action.hasPrefix("cluster."): details.append(AuditDetail("name", about))
+        case "name" where noun == "cluster": details.append(AuditDetail("name", about))
         case "name", "who":
             subject = UserID(about)?.raw ?? "@\(about.prefix(255).lowercased()):\(server)"
         // Behind a comma, rclone takes passwords.
@@ -47,10 +55,12 @@ extension AuditAct {
         }
     }
 
+    private var noun: Substring { action.prefix { $0 != "." } }
+
     /// Whether all that it does is commands, each of which is one entry with its line.
     fileprivate var isAllCommands: Bool {
         let nouns: [Substring] = ["user", "role", "approval", "access", "report", "media"]
-        return nouns.contains(action.prefix { $0 != "." }) && action != "user.invite"
+        return nouns.contains(noun) && action != "user.invite"
     }
 }
 

@@ -1,5 +1,6 @@
 import AdminProtocol
 import ArgumentParser
+import AuditTrail
 import KeyFiles
 
 struct LoginCommand: ParsableCommand {
@@ -42,6 +43,8 @@ struct LoginCommand: ParsableCommand {
         let login = try RemoteLogin.keep(token, of: person, at: server)
         _ = earlier?.revoke()
         Terminal.show("Logged in at \(server.address) as \(login.person), for eight hours.")
+        login.bearWitness()
+        Terminal.show("This machine is a witness of its record: \(login.witness.folder)")
         for name in NodeOptions.variables where environmentValue(name) != nil {
             Terminal.complain(
                 "$\(name) is set: commands go to the node of this machine until you unset it"

@@ -1,0 +1,27 @@
+import AdminProtocol
+import AuditTrail
+
+extension RemoteLogin {
+    var witness: Witness { Witness(in: folder + "/witness") }
+
+    /// Holds the server's record against what was seen of it here. Whatever comes of that, the command goes on: it may
+    /// be the one that finds out more.
+    func bearWitness() {
+        do {
+            try witness.follow { index, isFirst in
+                let arguments = RecordPage.arguments(index, isFirst)
+                let request = AdminRequest(command: "audit.witness", arguments: arguments)
+                return try RecordPage(try server.call(request, token: token) { _ in })
+            }
+        } catch let failure as AdminFailure {
+            Terminal.complain(
+                "WARNING: \(failure.message). The witness is \(witness.folder) (warbler explain \(failure.code))"
+            )
+        } catch {
+            // A server with something to hide would refuse just this.
+            Terminal.complain(
+                "the record could not be witnessed: \(Report.oneLine(.string("\(error)")))"
+            )
+        }
+    }
+}
