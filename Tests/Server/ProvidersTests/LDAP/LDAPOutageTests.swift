@@ -29,7 +29,7 @@ struct LDAPOutageTests {
 
         /// Whether somebody has called since this was last asked.
         func isCalled() -> Bool {
-            let caller = accept4(descriptor, nil, nil, Int32(SOCK_NONBLOCK.rawValue))
+            let caller = accept(descriptor, nil, nil)
             if caller >= 0 { close(caller) }
             return caller >= 0
         }
