@@ -2,6 +2,7 @@ import Glibc
 import NIOCore
 import NIOPosix
 import NIOSSL
+import Synchronization
 
 /// A connection over TLS to a machine that the operator named, on which only this side speaks. Its calls block.
 package final class TLSOutlet: Sendable {
@@ -23,6 +24,7 @@ package final class TLSOutlet: Sendable {
     package static let patienceSeconds = 20
 
     private let channel: any Channel
+    private let failure = FirstFailure()
 
     package init(_ settings: Settings) throws {
         var tls = TLSConfiguration.makeClientConfiguration()
@@ -38,10 +40,11 @@ package final class TLSOutlet: Sendable {
                 .tcpOption(.init(rawValue: TCP_USER_TIMEOUT)),
                 value: Self.patienceSeconds * 1_000
             )
-            .channelInitializer { channel in
+            .channelInitializer { [failure] channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(
-                        NIOSSLClientHandler.calling(settings.host, with: context)
+                    try channel.pipeline.syncOperations.addHandlers(
+                        NIOSSLClientHandler.calling(settings.host, with: context),
+                        failure
                     )
                 }
             }
@@ -52,12 +55,31 @@ package final class TLSOutlet: Sendable {
 
     /// Returns when the kernel has it. Throws once the connection has ended, also where there is nothing to send.
     package func send(_ bytes: [UInt8]) throws {
-        guard channel.isActive else { throw ChannelError.ioOnClosedChannel }
+        guard channel.isActive else { throw reason }
         guard !bytes.isEmpty else { return }
         let deadline = channel.eventLoop.scheduleTask(in: .seconds(Int64(Self.patienceSeconds))) {
             [channel] in channel.close(promise: nil)
         }
         defer { deadline.cancel() }
-        try channel.writeAndFlush(ByteBuffer(bytes: bytes)).wait()
+        do { try channel.writeAndFlush(ByteBuffer(bytes: bytes)).wait() } catch { throw reason }
+    }
+
+    private var reason: any Error {
+        // Behind whatever is closing it.
+        try? channel.eventLoop.submit {}.wait()
+        return failure.error.withLock { $0 }
+            ?? EgressFailure.unreachable("the connection has ended")
+    }
+}
+
+/// Keeps why a connection ended: a write only hears that it has.
+private final class FirstFailure: ChannelInboundHandler, Sendable {
+    typealias InboundIn = ByteBuffer
+
+    let error = Mutex<(any Error)?>(nil)
+
+    func errorCaught(context: ChannelHandlerContext, error new: any Error) {
+        error.withLock { if $0 == nil { $0 = new } }
+        context.close(promise: nil)
     }
 }

@@ -161,7 +161,8 @@ def flood(context):
 
     began = time.monotonic()
     # Who is refused again and again is answered late: it takes many connections.
-    with _meanwhile(*(guesser(node, name) for node in nodes for name in ["anna"] * 80 + ["my-password"])):
+    names = ["anna"] * context.pick(80, 250) + ["my-password"]
+    with _meanwhile(*(guesser(node, name) for node in nodes for name in names)):
         _lock_and_unlock(c, "bert", 10)
         eventually(lambda: len(guesses) > context.pick(3_000, 60_000), "the flood", 180)
     rate = len(guesses) / (time.monotonic() - began)
