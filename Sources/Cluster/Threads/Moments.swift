@@ -17,6 +17,7 @@ package func milliseconds(utc text: String) -> UInt64? {
     let parts = digits.split(omittingEmptySubsequences: false) { "-T: ".contains($0) }
     let numbers = parts.compactMap { $0.allSatisfy(\.isWholeNumber) ? Int32($0) : nil }
     guard numbers.count == parts.count, (5...6).contains(parts.count) else { return nil }
+    guard numbers[0] <= 9_999 else { return nil }
     var moment = tm()
     moment.tm_year = numbers[0] - 1900
     moment.tm_mon = numbers[1] - 1
