@@ -74,6 +74,8 @@ struct AuditTests {
         leader.space = .critical
         let refused = LineDraft(AuditAct("user.lock", .refused), month: month)
         #expect(try leader.run(.noteActs(NoteActs([refused]))).rejection == .storageFull)
+        let login = LineDraft(AuditAct("login"), month: month)
+        #expect(try leader.run(.noteActs(NoteActs([login]))).rejection == .storageFull)
         let failures = CountFailures([.init(time: 0, count: 1, draft: refused)])
         #expect(try leader.run(.countFailures(failures)).rejection == .storageFull)
         #expect(try leader.run(.beginMonth(BeginMonth(2))).facts != nil)

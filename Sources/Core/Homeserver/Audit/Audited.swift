@@ -63,10 +63,9 @@ package struct NoteActs: CommandPayload {
         in decider: inout Decider<Store, Keys>,
         _ context: DecisionContext
     ) throws -> Decision {
-        // Whoever was in the wrong uses up none of it.
-        if decider.space == .critical, drafts.allSatisfy({ $0.act.outcome == .refused }) {
-            return .rejected(.storageFull)
-        }
+        // Whoever was in the wrong uses up none of it, nor does who only logs in.
+        let canWait = drafts.allSatisfy { $0.act.outcome == .refused || $0.act.action == "login" }
+        if decider.space == .critical, canWait { return .rejected(.storageFull) }
         guard drafts.allSatisfy({ decider.canSeal($0) }) else { return .parked }
         let lines = drafts.map { AuditLineAdded(decider.line($0, at: context.wallMilliseconds)) }
         return .append(lines.map { .auditLineAdded($0) }, .done)

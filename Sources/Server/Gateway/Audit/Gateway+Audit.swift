@@ -117,6 +117,8 @@ extension Call {
     func recordLogin(of person: ProvenPerson) async throws(MatrixError) {
         let known = browser.person
         guard known?.userID != person.userID || known?.provenAt != person.provenAt else { return }
+        // The last form can be sent again for hours, with nothing to prove.
+        try gateway.limit(.loginPerAccount, guesser(of: "pages of \(person.userID)"))
         let details = [
             AuditDetail("method", "page"),
             AuditDetail("second_factor", String(person.hasSecondFactor)),
