@@ -33,8 +33,8 @@ extension Command.Action {
         case .changePassword(let command):
             return command.isRenewal ? nil : AuditAct("account.password", actor: command.userID)
         case .removeDevices(let command):
-            let devices = command.deviceIDs.isEmpty ? ["all"] : command.deviceIDs.prefix(64)
-            return AuditAct("logout", actor: command.userID, device: devices.joined(separator: " "))
+            let which = AuditDetail("everywhere", String(command.deviceIDs.isEmpty))
+            return AuditAct("logout", actor: command.userID, details: [which])
         case .deactivateAccount(let command):
             return AuditAct("account.close", actor: command.userID)
         case .lockAccount(let command):
@@ -80,7 +80,8 @@ extension ChangeFactors {
 
 extension CreateAccount {
     package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
-        AuditDetail.change(from: "no account", to: "open")
+        let role: [AuditDetail] = isAdministrator ? [AuditDetail("role_given", "owner")] : []
+        return AuditDetail.change(from: "no account", to: "open") + role
     }
 }
 

@@ -22,6 +22,10 @@ extension Decider {
             if draft.act.actor == new.userID { draft.actorKey = new.keyID }
             if draft.act.subject == new.userID { draft.subjectKey = new.keyID }
         }
+        // Those that went, whichever were named.
+        for case .devicesRemoved(let gone) in facts where draft.act.action == "logout" {
+            draft.act.device = Set(gone.deviceIDs).sorted().joined(separator: " ")
+        }
         let added = AuditLineAdded(line(draft, at: context.wallMilliseconds))
         return partition == .audit ? .auditLineAdded(added) : added.queued(for: .audit)
     }

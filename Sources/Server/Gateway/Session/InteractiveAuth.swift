@@ -39,7 +39,9 @@ extension Call {
             throw challenge.refuse(.forbidden("This is another user's password"))
         }
         do {
-            return try await confirmPassword(password, of: account, factors)
+            return try await countingFailure(of: name) {
+                try await confirmPassword(password, of: account, factors)
+            }
         } catch let error as MatrixError where error.code == .forbidden {
             throw challenge.refuse(error)
         }
