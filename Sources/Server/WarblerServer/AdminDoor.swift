@@ -27,7 +27,8 @@ struct AdminDoor: Sendable {
         // Also who is one no more afterwards.
         let owners = ready?.gateway.owners ?? []
         let value: AdminValue
-        if rule.effect == .repairs {
+        // Nobody gets this far from a desk without a majority.
+        if rule.effect == .repairs, request.person == nil {
             value = try DeferredActs(in: configuration.data.directory).recording(act, work)
         } else {
             guard let ready else { throw notReady }

@@ -5,10 +5,15 @@ import Homeserver
 import MatrixModel
 
 extension AuditAct {
-    /// Arguments that say nothing of anybody. What is in none of these lists is not recorded.
-    private static let plain = [
-        "admin", "erase", "force", "release", "keep_sessions", "provider", "role", "listener",
-        "edit", "line", "from", "names", "to", "words",
+    /// Arguments that are recorded, by command: a needless one would say what never happened, and take room for ever.
+    private static let recorded: [String: [String]] = [
+        "user.create": ["admin"], "user.invite": ["admin"], "user.deactivate": ["erase"],
+        "user.reset-password": ["keep_sessions"], "user.link": ["provider", "subject"],
+        "user.unlink": ["provider", "subject"], "role.give": ["role"],
+        "access.change": ["role", "listener", "edit", "networks"], "media.quarantine": ["release"],
+        "audit.show": ["line"], "audit.export": ["from", "names"], "snapshot.export": ["to"],
+        "backup.restore": ["to"], "log.accept-loss": ["words"], "cluster.add": ["address"],
+        "cluster.address": ["addresses"], "cluster.remove": ["force"],
     ]
     /// Which argument says what a command is about, by its noun: the first that it has. A needless one says nothing.
     private static let subjects: [Substring: [String]] = [
@@ -17,6 +22,7 @@ extension AuditAct {
         "report": ["id"], "approval": ["id"], "audit": ["who"], "backup": ["target"],
         "snapshot": ["file"],
     ]
+    /// All others say nothing of anybody.
     private static let sealed = ["subject", "address", "addresses", "networks"]
 
     /// What a command of `warbler` is in the record.
@@ -33,11 +39,14 @@ extension AuditAct {
         case .person(let user, let from): (actor, address) = (user, from)
         case nil: break
         }
-        details = Self.plain.compactMap { name in
-            said(name).map { AuditDetail("with_\(name)", $0) }
-        }
-        personal = Self.sealed.compactMap { name in
-            said(name).map { AuditDetail("with_\(name)", $0) }
+        for name in Self.recorded[request.command] ?? [] {
+            guard let text = said(name) else { continue }
+            let detail = AuditDetail("with_\(name)", text)
+            if Self.sealed.contains(name) {
+                personal.append(detail)
+            } else {
+                details.append(detail)
+            }
         }
         var kinds = Self.subjects[noun] ?? []
         // All of somebody's files are meant wherever somebody is named.
