@@ -5,8 +5,9 @@ import subprocess
 import time
 
 from harness import clock
+from harness.browser import Browser
 from harness.cluster import Cluster
-from harness.desk import PUBLIC, Desk
+from harness.desk import PASSWORD, PREFIX, PUBLIC, Desk
 from harness.directory import Directory
 from harness.matrix import Client
 from harness.node import binary
@@ -40,6 +41,16 @@ def _recorded(node, **wanted):
 
 def _told(client, words):
     _wait(lambda: any(words in text for texts in notices(client.sync()).values() for text in texts))
+
+
+def _my_account(node, name, password, recovery=None):
+    browser = Browser([node.port])
+    browser.open(PUBLIC["public_base_url"] + PREFIX + "account")
+    browser.fill(user=name, password=password)
+    if recovery:
+        browser.fill(recovery=recovery)
+    assert browser.follow("").status == 200
+    return browser
 
 
 @test("roles: erasing takes a second person, who is neither the first nor their other account", seconds=180)
@@ -122,6 +133,50 @@ def groups(context):
         _wait(lambda: _roles(node) == {"ada": "owner"} and _json(node, "user", "show", "bob")["locked"])
         ada.sync()
         _recorded(node, action="role.groups", subject=bob.user, before="support", after="person")
+
+
+@test("roles: who resets a password does not erase the account in its own name", seconds=120)
+def in_their_name(context):
+    node = context.node(settings=SETTINGS).start()
+    olga = Desk(context, node, "olga").hire("owner").log_in()
+    sam = Desk(context, node, "sam").hire("support").log_in()
+    anna, ben, carl = (Desk(context, node, name).hire("person") for name in ("anna", "ben", "carl"))
+    otto = Desk(context, node, "otto").hire("owner")
+    for desk, victim in [(sam, anna), (sam, ben), (olga, otto)]:
+        victim.password = desk.json("user", "reset-password", victim.name, "--generate-password")["password"]
+    for one in (anna, carl):
+        body = {"erase": True, "auth": {"type": "m.login.password", "user": one.name, "password": one.password}}
+        with Client.login(node.port, one.name, one.password) as app:
+            app.connection.request("POST", "/_matrix/client/v3/account/deactivate", body)
+    page = _my_account(node, "ben", ben.password).send(do="close", sure=ben.user, erase="on")
+    asked = otto.log_in().ask("user.deactivate", {"name": "otto", "erase": True})[1]
+    gone = [one["user_id"] for one in _json(node, "user", "list")["users"] if one["deactivated"]]
+    assert gone == [carl.user], gone
+    assert b"erase it tomorrow" in page.body and asked["result"]["state"] == "waits", (page.body, asked)
+
+
+@test("roles: one from groups is neither doubled by a move to another account, nor made to last", seconds=120)
+def moved(context):
+    with Directory(context.scratch / "directory", [BOB]) as directory:
+        ldap = directory.settings(roles=["administrator=(uid=bob)"])
+        node = context.node(settings={**SETTINGS, "ldap": ldap}).start()
+        room = Client.register(node.port, "anna").create_room()
+        bob, puppet, again = (Desk(context, node, name) for name in ("bob", "puppet", "again"))
+        for one in (puppet, again):
+            node.create_account(one.name, PASSWORD)
+        bob.password = again.password = BOB["password"]
+        bob.log_in().cli("role", "give", "puppet", "moderator")
+        _my_account(node, "bob", bob.password, bob.recovery_codes.pop()).send(do="close", sure=bob.user)
+        linked = _my_account(node, "again", PASSWORD).send(do="linkDirectory", user="bob", password=bob.password)
+        assert linked.status == 200, linked.body
+        again.name = "bob"
+        again.log_in()
+        assert _roles(node) == {"again": "administrator", "puppet": "moderator"}
+        asked = puppet.log_in().json("keys", "shred-room", room, "--yes")
+        doubled = again.ask("approval.approve", {"id": asked["id"], "erases": room})[1]
+        lasting = again.ask("role.give", {"name": "again", "role": "support"})[1]
+        assert "no second person" in doubled.get("error", ""), (doubled, lasting)
+        assert "outlast" in lasting.get("error", ""), lasting
 
 
 @test("roles: a restore to before a dismissal finds the dismissed without rights, and is in the record", seconds=240)

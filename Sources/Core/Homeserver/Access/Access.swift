@@ -99,6 +99,12 @@ package enum Access {
             if let given, !reach.contains(given) {
                 return Verdict(.no, "\(has), which gives only these roles: \(names(reach))")
             }
+            if stepsDown, !who.row.provider.isEmpty, given?.isPrivileged == true {
+                return Verdict(
+                    .no,
+                    "\(has) from groups, and one given by hand would outlast them: ask an owner"
+                )
+            }
             guard action.needsSecondPerson, !isOwn else {
                 return Verdict(.yes, "\(has), which may \(name)")
             }

@@ -56,6 +56,12 @@ extension Gateway {
         }
     }
 
+    /// Who got a way into an account from their desk would erase it in its own name, with no second person and no wait.
+    package func mayEraseItself(_ user: String) async throws -> Bool {
+        let row = try await reading.latestAccess().roleRow(of: user)
+        return row.patrons.isEmpty || row.patronizedAt + ErasureRow.waitMilliseconds <= time
+    }
+
     // MARK: The last owner
 
     /// Longer than any command is tried.

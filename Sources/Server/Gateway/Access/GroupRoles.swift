@@ -15,6 +15,22 @@ extension Gateway {
         return providers[row.provider] == nil || row.lapsesAt <= time
     }
 
+    func everHadRole(_ user: String) async throws -> Bool {
+        let row = try await reading.latestAccess().roleRow(of: user)
+        return row.tenure > 0
+    }
+
+    /// Somebody of a provider goes on with another account: that is no second person to the first, nor to its puppets.
+    func noteMove(from earlier: String, to user: String) async throws {
+        guard earlier != user, try await everHadRole(earlier) else { return }
+        try await replacing {
+            let next = try await holder(user)
+            var row = next.row
+            row.add(patron: earlier, at: time)
+            try await keepBooks(SetRole(next, to: row))
+        }
+    }
+
     /// - Parameter name: of the role that their groups there give; nil for none.
     func follow(_ provider: String, giving name: String?, to user: String) async throws {
         try await replacing {

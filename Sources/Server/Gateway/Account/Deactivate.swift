@@ -12,6 +12,9 @@ extension Endpoint {
     static let deactivate = Endpoint(.post, "/account/deactivate") { call in
         let body = try call.optionalBody()
         let erase = try body.flag("erase") ?? false
+        if erase, try await !call.gateway.mayEraseItself(call.user) {
+            throw MatrixError.forbidden(AccountWords.of(PageLanguage(call)).eraseLater)
+        }
         let account = try await call.confirm(body)
         try await call.gateway.keepingAnOwner(without: call.user) {
             try await call.perform(

@@ -40,7 +40,7 @@ extension AdminCommands {
     /// Throws unless somebody at their desk may, by the rows as they are now. It changes nothing.
     func permit(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) -> Permit {
         let roles = roles(request)
-        return try waiting {
+        return try waiting { [gateway] in
             // Who may not do it to anybody learns nothing about names.
             var found = try await roles.require(rule.action)
             if rule.action.changesAccount, let name = request.arguments["name"]?.string {
@@ -49,6 +49,9 @@ extension AdminCommands {
                     on: roles.holder(named: name),
                     giving: request.roleGiven
                 )
+            }
+            if rule.action == .erasePeople, !found.waits, let person = request.person {
+                found.waits = try await !gateway.mayEraseItself(person)
             }
             return Permit(role: found.holder?.role ?? .person, waits: found.waits)
         }

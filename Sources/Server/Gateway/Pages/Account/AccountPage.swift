@@ -204,6 +204,9 @@ extension Call {
                 throw MatrixError.invalidParam(words.typeName)
             }
             let end = DeactivateAccount(userID: person.userID, erase: fields["erase"] != nil)
+            if end.erase, try await !gateway.mayEraseItself(person.userID) {
+                throw MatrixError.invalidParam(words.eraseLater)
+            }
             do {
                 try await gateway.keepingAnOwner(without: person.userID) {
                     try await perform(.deactivateAccount(end), confirmedBy: person)

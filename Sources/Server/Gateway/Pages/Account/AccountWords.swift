@@ -37,6 +37,7 @@ struct AccountWords: Sendable {
     let close: String
     let whyClose: String
     let lastOwner: String
+    let eraseLater: String
     let typeName: String
     let erase: String
     let closeNow: String
@@ -91,6 +92,8 @@ struct AccountWords: Sendable {
         close: "Close the account",
         whyClose: "For good: you leave all rooms, and nobody gets this name again.",
         lastOwner: "You are the last owner of this server: make somebody else an owner first.",
+        eraseLater:
+            "An administrator gave access to this account less than a day ago: erase it tomorrow.",
         typeName: "Type your whole user name to confirm it",
         erase: "Erase all that I wrote, too",
         closeNow: "Close my account for good"
@@ -140,6 +143,8 @@ struct AccountWords: Sendable {
         whyClose: "Für immer: Sie verlassen alle Räume, und niemand bekommt diesen Namen wieder.",
         lastOwner:
             "Sie sind der letzte Eigentümer dieses Servers: Machen Sie zuerst jemand anderen zum Eigentümer.",
+        eraseLater:
+            "Ein Administrator hat vor weniger als einem Tag Zugang zu diesem Konto vergeben: Löschen Sie es morgen.",
         typeName: "Tippen Sie zur Bestätigung Ihren ganzen Benutzernamen",
         erase: "Auch alles löschen, was ich geschrieben habe",
         closeNow: "Mein Konto für immer schließen"
@@ -183,6 +188,7 @@ struct AccountWords: Sendable {
         close: "关闭账户",
         whyClose: "永久关闭：您将离开所有聊天室，此名称不会再分配给任何人。",
         lastOwner: "您是此服务器的最后一位所有者：请先将其他人设为所有者。",
+        eraseLater: "管理员在不到一天前授予了此账户的访问权限：请明天再删除。",
         typeName: "请输入您的完整用户名以确认",
         erase: "同时删除我写的所有内容",
         closeNow: "永久关闭我的账户"

@@ -74,6 +74,8 @@ extension Gateway {
             try await follow(identity.provider, giving: nil, to: user)
         }
         try await change(.unlink(identity))
+        // The row opens nothing by itself, and `noteMove` needs it.
+        if try await everHadRole(user) { return }
         if try await owner(of: identity) == user { try await note(identity, opens: nil) }
     }
 
@@ -85,6 +87,7 @@ extension Gateway {
     private func note(_ identity: ForeignIdentity, opens user: String?) async throws {
         let name = oauth.foreigners.name(of: identity.subject, at: identity.provider)
         let basis = try await reading.latest([name]).foreignAccount(name)
+        if let basis, let user { try await noteMove(from: basis, to: user) }
         _ = try await perform(
             .setForeignAccount(SetForeignAccount(name, userID: user, basis: basis)),
             in: node.map.partition(of: name)
