@@ -113,7 +113,7 @@ package struct ExportFolder: Sendable {
         check.progress = progress
         if let witness, let seen = try witness.checkpoint() {
             check.kept.append(seen)
-            check.witnessed = try witness.hashes(upTo: seen.size)
+            check.witnessed = try witness.hashes(upTo: seen.size).next
         }
         return try check.run()
     }

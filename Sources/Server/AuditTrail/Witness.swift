@@ -74,22 +74,37 @@ package struct Witness: Sendable {
         var edge = ByteReader(try readSmallFile(edgeFile) ?? [])
         if let tree = try? MerkleTree(from: &edge), checkpoint.isOf(tree) { return tree }
         var tree = MerkleTree()
-        let next = try hashes(upTo: checkpoint.size)
-        while let hash = try next() { tree.append(hash) }
+        let kept = try hashes(upTo: checkpoint.size)
+        while let hash = try kept.next() { tree.append(hash) }
         guard checkpoint.isOf(tree) else { throw damaged }
         return tree
     }
 
-    /// Hands out one after the other, then nil.
-    func hashes(upTo size: UInt64) throws -> () throws -> Digest? {
-        var file = try FileStream(hashesFile)
-        var (left, ahead) = (size, ArraySlice<Digest>())
-        return {
-            guard left > 0 else { return nil }
-            left -= 1
-            if ahead.isEmpty { ahead = Digest.all(in: try file.read(Digest.count << 12))[...] }
-            guard let hash = ahead.popFirst() else { throw damaged }
-            return hash
-        }
+    func hashes(upTo size: UInt64) throws -> KeptHashes {
+        try KeptHashes(in: hashesFile, count: size, orElse: damaged)
+    }
+}
+
+/// Reads a witness's hashes, one after the other.
+final class KeptHashes {
+    private var file: FileStream
+    private var left: UInt64
+    /// The next one last.
+    private var ahead: [Digest] = []
+    private let damaged: AdminFailure
+
+    fileprivate init(in path: String, count: UInt64, orElse damaged: AdminFailure) throws {
+        file = try FileStream(path)
+        left = count
+        self.damaged = damaged
+    }
+
+    /// Nil behind the last.
+    func next() throws -> Digest? {
+        guard left > 0 else { return nil }
+        left -= 1
+        if ahead.isEmpty { ahead = Digest.all(in: try file.read(Digest.count << 12)).reversed() }
+        guard let hash = ahead.popLast() else { throw damaged }
+        return hash
     }
 }

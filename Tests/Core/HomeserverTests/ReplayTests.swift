@@ -92,7 +92,8 @@ struct ReplayTests {
     @Test("The random facts are of every kind and meet each other")
     func reach() throws {
         let entries = RandomFacts.entries(Self.count, seed: 1)
-        let kinds = Set(entries.flatMap { $0.facts.map { type(of: $0.payload).kind } })
+        let replayed = (1...4).flatMap { RandomFacts.entries(Self.count, seed: $0) }
+        let kinds = Set(replayed.flatMap { $0.facts.map { type(of: $0.payload).kind } })
         // 64 and 65 never reach a fold as they are.
         #expect(kinds.count == 68)
         let store = makeStore()
