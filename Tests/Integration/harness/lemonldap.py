@@ -26,13 +26,14 @@ def encoded(content):
 
 
 class Lemonldap:
-    """Its people are `dwho` and `rtyler`, and a password is the name. It sends answers to `callback` only."""
+    """Its people are `dwho` and `rtyler`, and a password is the name. It sends answers to `callback` only.
+    `issuer` is its address where a proxy stands before it."""
 
-    def __init__(self, folder, port, callback):
+    def __init__(self, folder, port, callback, issuer=None):
         if not MODEL.exists():
             raise Missing("lemonldap-ng is not installed")
         self.folder, self.port = Path(folder), port
-        self.issuer = f"http://localhost:{port}"
+        self.issuer = issuer or f"http://localhost:{port}"
         for name in ("conf", "cache", "sessions", "psessions"):
             (self.folder / name).mkdir(parents=True)
         self.key = self.folder / "key"
@@ -53,7 +54,8 @@ class Lemonldap:
             "BypassConsent": 1, "UserIDAttr": "uid", "IDTokenForceClaims": 1, "RequirePKCE": 1,
         }  # fmt: skip
         settings = json.loads(MODEL.read_text()) | {
-            "portal": self.issuer + "/", "domain": "localhost", "securedCookie": 0, "requireToken": 0,
+            "portal": self.issuer + "/", "domain": urlsplit(self.issuer).hostname,
+            "securedCookie": int(self.issuer.startswith("https:")), "requireToken": 0,
             "authentication": "Demo", "userDB": "Same", "passwordDB": "Demo",
             "issuerDBOpenIDConnectActivation": 1, "issuerDBOpenIDConnectRule": 1,
             "issuerDBOpenIDConnectPath": "^/oauth2/", "oidcServiceMetaDataIssuer": self.issuer,
@@ -105,7 +107,7 @@ class Lemonldap:
 
     def _ask(self, method, path, cookies, form=None):
         connection = HTTPConnection("127.0.0.1", self.port, timeout=30)
-        headers = {"Host": f"localhost:{self.port}"}
+        headers = {"Host": urlsplit(self.issuer).netloc}
         if cookies:
             headers["Cookie"] = "; ".join(f"{name}={value}" for name, value in cookies.items())
         if form is not None:

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import subprocess
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -19,9 +20,10 @@ STRANGER = "https://evil.example"
 
 
 class Web:
-    """`settings` are the node's. Pictures of all pages lie in the test's folder, or where WARBLER_PICTURES says."""
+    """`settings` are the node's. Pictures of all pages lie in the test's folder, or where WARBLER_PICTURES says.
+    `places` are the ports of more sites, by their names."""
 
-    def __init__(self, context, settings=None):
+    def __init__(self, context, settings=None, places=None):
         if not shutil.which("openssl"):
             raise Missing("needs openssl")
         pictures = os.environ.get("WARBLER_PICTURES")
@@ -29,7 +31,8 @@ class Web:
         self.pictures.mkdir(parents=True, exist_ok=True)
         self.folder = context.scratch
         names = ["chat.example.org", "blog.example.org", "*.example", "*.pigeon.example", "localhost", "127.0.0.1"]
-        self.certificate = Certificate(context.scratch, names)
+        self.places = places or {}
+        self.certificate = Certificate(context.scratch, [*names, *self.places])
         settings = {"partitions": {"count": 8}, **(settings or {})}
         settings["server"] = {"public_base_url": SERVER, **settings.get("server", {})}
         self.node = context.node(settings=settings)
@@ -42,11 +45,21 @@ class Web:
         )  # fmt: skip
         self.node.write_config()
 
+    def show_places_to_node(self):
+        """It finds them by their names and trusts their certificate, by files of the system that it alone sees."""
+        hosts = self.folder / "hosts"
+        hosts.write_text(f"127.0.0.1 localhost {' '.join(self.places)}\n")
+        script = 'mount --bind "$0" /etc/hosts && mount --bind "$1" /etc/ssl/certs/ca-certificates.crt && shift && exec "$@"'
+        self.node.wrapper = ["unshare", "--mount", "sh", "-c", script, str(hosts), str(self.certificate.chain)]
+        tried = subprocess.run([*self.node.wrapper, "true"], capture_output=True, text=True)
+        if tried.returncode != 0:
+            raise Missing(f"needs root to make a mount namespace: {tried.stderr.strip()}")
+
     def __enter__(self):
         with ExitStack() as stack:
             self.sites = stack.enter_context(Sites(self.certificate))
             places = {"chat.example.org": self.port, "*.example.org": self.sites.port, "*.example": self.sites.port}
-            browser = Chromium(self.folder / "chromium", places, self.certificate.digest)
+            browser = Chromium(self.folder / "chromium", self.places | places, self.certificate.digest)
             self.chromium = stack.enter_context(browser)
             self.node.start()
             self.stack = stack.pop_all()

@@ -1,14 +1,13 @@
 """HAProxy in front of a cluster, set up as the operations page says."""
 
 import re
-import shutil
-import subprocess
 from pathlib import Path
 
 from harness.cluster import Cluster
+from harness.haproxy import HAProxy
 from harness.history import History
 from harness.matrix import Client, Refused
-from harness.node import Missing, free_port
+from harness.node import free_port
 from harness.people import finish, talk
 from harness.suite import test
 
@@ -32,29 +31,13 @@ def _backend(nodes):
     return "\n    ".join(kept)
 
 
-class Balancer:
+class Balancer(HAProxy):
     """HAProxy on this port, before these nodes."""
 
     def __init__(self, context, nodes, port):
-        self.program = shutil.which("haproxy") or shutil.which("haproxy", path="/usr/sbin")
-        if not self.program:
-            raise Missing("haproxy is not installed")
+        front = f"frontend clients\n    bind 127.0.0.1:{port}\n    default_backend warbler\n"
+        super().__init__(context.scratch, front + _backend(list(nodes)))
         self.port = port
-        self.settings = context.scratch / "haproxy.cfg"
-        self.settings.write_text(
-            "defaults\n    mode http\n    timeout connect 2s\n    timeout client 60s\n    timeout server 60s\n"
-            f"frontend clients\n    bind 127.0.0.1:{port}\n    default_backend warbler\n"
-            f"{_backend(list(nodes))}\n"
-        )
-
-    def __enter__(self):
-        command = [self.program, "-db", "-f", str(self.settings)]
-        self.process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        return self
-
-    def __exit__(self, *_):
-        self.process.terminate()
-        self.process.wait()
 
     def answers(self):
         try:

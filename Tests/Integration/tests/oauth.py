@@ -8,10 +8,11 @@ import subprocess
 import sys
 import time
 from base64 import urlsafe_b64encode
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from hashlib import sha256
 from pathlib import Path
-from urllib.parse import urlencode
+from urllib.parse import urlencode, urlsplit
 
 from harness import clock
 from harness.browser import Browser, answer
@@ -24,6 +25,7 @@ from harness.suite import test
 from harness.window import Window
 from harness.wire import Connection
 
+from .backups import _shipped
 from .conversation import good
 from .element_x import environment
 from .encryption import nio
@@ -202,7 +204,7 @@ def element_x(context):
     with Balancer(context, three.nodes.values(), port) as balancer:
         three.wait_until(lambda _: balancer.answers())
         with _engine(context, port) as engine, Chromium(context.scratch / "chromium", {}, "") as chromium:
-            _stay_in(three, engine, _Visitor(chromium))
+            _stay_in(three, balancer, engine, _Visitor(chromium))
 
 
 @contextmanager
@@ -269,17 +271,48 @@ def _end(engine):
     assert engine.wait(30) == 0
 
 
-def _stay_in(three, engine, browser):
+def _stay_in(three, balancer, engine, browser):
     _log_in(engine, browser)
     # It notices that a token has ended when a long poll has: half a minute each.
     _hear(engine, "renewed")
-    three.busiest().kill()
+    with Connection(balancer.port) as connection:
+        tokens = urlsplit(connection.request("GET", METADATA).json()["token_endpoint"]).path
+    # The one that gave it its first tokens.
+    (first,) = (node for node in three.running() if node.port == balancer.served(tokens)[0])
+    first.kill()
     for _ in range(2):
         _hear(engine, "renewed")
     _end(engine)
 
 
-@test("Element X's engine is still in after its person was locked, and after all was restored to two renewals ago", seconds=300)
+@test("who is locked is refused late, and a sync only after its time-out", seconds=120)
+def refused_late(context):
+    node = context.node(settings=FEW).start()
+    with Client.register(node.port, "anna", PASSWORD) as anna:
+        token = anna.connection.token
+    node.cli("user", "lock", "anna")
+
+    def late(seconds, method, path, body=None):
+        """A slow machine only makes it later."""
+        begun = time.monotonic()
+        with Connection(node.port, token=token, timeout=90) as connection:
+            told = connection.request(method, f"/_matrix/client/{path}", body)
+        assert told.status == 401 and told.json()["errcode"] == "M_USER_LOCKED", (path, told.body)
+        assert time.monotonic() - begun > seconds - 0.3, f"{path} was refused sooner than after {seconds} s"
+
+    sliding = "unstable/org.matrix.simplified_msc3575/sync"
+    asked = [
+        (1, "GET", "v3/account/whoami"),
+        (10, "GET", "v3/sync"),
+        (12, "GET", "v3/sync?timeout=12000"),
+        (10, "POST", sliding, {}),
+        (12, "POST", f"{sliding}?timeout=12000", {}),
+    ]
+    with ThreadPoolExecutor(len(asked)) as pool:
+        list(pool.map(lambda each: late(*each), asked))
+
+
+@test("Element X's engine is still in after its person was locked, and after all was restored to two renewals ago", seconds=420)
 def locked_and_restored(context):
     port = free_port()
     server = {"public_base_url": f"http://127.0.0.1:{port}", "access_token_seconds": 5}
@@ -287,7 +320,8 @@ def locked_and_restored(context):
     three = Cluster(context, 3, settings)
     one = three.nodes["a"]
     Client.register(one.port, "anna", PASSWORD).close()
-    key, file = context.scratch / "recovery", context.scratch / "snapshot"
+    key = context.scratch / "recovery"
+    one.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
     with ExitStack() as app:
         with Balancer(context, three.nodes.values(), port) as balancer:
             three.wait_until(lambda _: balancer.answers())
@@ -299,13 +333,14 @@ def locked_and_restored(context):
             # Its token ends meanwhile, and it may get another one.
             _hear(engine, "renewed")
             one.cli("user", "unlock", "anna")
-            one.cli("snapshot", "export", str(file), "--recovery-file", str(key))
+            moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
             for _ in range(2):
                 _hear(engine, "renewed")
+            _shipped(one)
             for node in three.nodes.values():
                 node.kill()
         new = context.node("new", settings=settings, port=port)
-        done = restore(new, key, file)
+        done = restore(new, key, moment=moment)
         assert done.returncode == 0, done.stderr
         new.start()
         for _ in range(2):

@@ -1,21 +1,32 @@
 """Logging in with an account that people have elsewhere: at a real lemonldap-ng."""
 
 import json
+import socket
 import time
 from urllib.parse import urlencode
 
 from harness.browser import Browser, answer
 from harness.cluster import Cluster
+from harness.haproxy import HAProxy
 from harness.lemonldap import SECRET, Lemonldap
 from harness.matrix import Client
 from harness.node import free_port
+from harness.record import eventually
 from harness.suite import test
+from harness.web import SERVER, Web
 from harness.wire import Connection
 
+from .login_page import allow, log_in
 from .oauth import PASSWORD, App, device_of
 from .snapshots import FEW
 
 PAGES = "/_matrix/client/unstable/warbler"
+
+
+def _company(issuer):
+    """Settings of a node."""
+    client = {"client_id": "warbler", "client_secret": SECRET}
+    return {"open_id_providers": [{"id": "company", "title": "Company", "issuer": issuer, "inside": True, **client}]}
 
 
 def _visit(browser, provider, name, link="provider/company"):
@@ -37,16 +48,7 @@ def _is_told(browser, app, provider):
 def lemonldap(context):
     base = f"http://127.0.0.1:{free_port()}"
     provider = Lemonldap(context.scratch / "provider", free_port(), f"{base}{PAGES}/callback/company")
-    settings = {
-        **FEW,
-        "server": {"public_base_url": base},
-        "open_id_providers": [
-            {
-                "id": "company", "title": "Company", "issuer": provider.issuer, "inside": True,
-                "client_id": "warbler", "client_secret": SECRET,
-            }
-        ],
-    }  # fmt: skip
+    settings = {**FEW, "server": {"public_base_url": base}, **_company(provider.issuer)}
     with provider:
         three = Cluster(context, 3, settings)
         ports = [node.port for node in three.nodes.values()]
@@ -97,3 +99,55 @@ def lemonldap(context):
         assert browser.fill(user="rtyler", password=PASSWORD).status == 200, browser.page.body
         assert browser.fill().status == 303, browser.page.body
         assert device_of(ports[0], app.renew(given["refresh_token"])["access_token"]) == "PIGEON"
+
+
+@test("a real browser comes back from lemonldap-ng on another site, and nobody else by its answer", seconds=240)
+def across_sites(context):
+    name, port, callback = "login.company.example", free_port(), f"{SERVER}{PAGES}/callback/company"
+    issuer = f"https://{name}:{port}"
+    web = Web(context, _company(issuer), {name: port})
+    web.show_places_to_node()
+    both, inner = context.scratch / "both.pem", free_port()
+    both.write_text(web.certificate.chain.read_text() + web.certificate.key.read_text())
+    front = f"listen provider\n    bind 127.0.0.1:{port} ssl crt {both}\n    server portal 127.0.0.1:{inner}"
+
+    def listens():
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", port)) == 0
+
+    def sent_there(app):
+        window = web.window()
+        # The provider's would move the focus while somebody types.
+        window.run_scripts(False)
+        window.open(app.address())
+        web.look(window, "provider-offered")
+        with window.arriving():
+            window.click("a[href*='provider/company']")
+        assert window.address.startswith(issuer), window.text
+        return window
+
+    with HAProxy(context.scratch, front), Lemonldap(context.scratch / "provider", inner, callback, issuer) as provider, web:
+        eventually(listens, "HAProxy")
+        app = App([web.node.port], "PIGEON", App.site)
+        window = sent_there(app)
+
+        # Somebody else logs in there, and has this browser bring their answer.
+        other = sent_there(app)
+        theirs = provider.log_in(other.address, "rtyler")
+        lured = web.window(beside=window)
+        lured.open(theirs)
+        assert "@rtyler:" not in lured.text, lured.text
+        web.look(lured, "provider-foreign-answer")
+        other.open(theirs)
+        assert "@rtyler:" in other.text, f"the answer was good for nobody: {other.text}"
+
+        # The way back begins on the other site, and the cookie has to come along.
+        window.ask("Page.bringToFront")
+        window.click("input[name=user]")
+        log_in(window, "dwho", "dwho")
+        assert window.address.startswith(SERVER) and "@dwho:" in window.text, window.text
+        # What the provider's pages do wrong is not ours.
+        window.complaints.clear()
+        web.look(window, "provider-back")
+        given = app.exchange(answer(allow(window, app))["code"])
+        assert device_of(web.node.port, given["access_token"]) == "PIGEON"

@@ -1,0 +1,43 @@
+"""Debian's HAProxy, as an ordinary process."""
+
+import shutil
+import subprocess
+
+from .node import Missing
+
+# With several threads, it drops lines of its log.
+_USUAL = """global
+    nbthread 1
+defaults
+    mode http
+    timeout connect 2s
+    timeout client 60s
+    timeout server 60s
+    log stdout format raw local0
+    log-format "%sp %ST %HP"
+"""
+
+
+class HAProxy:
+    """`sections` say where it listens, and who is behind it."""
+
+    def __init__(self, folder, sections):
+        self.program = shutil.which("haproxy") or shutil.which("haproxy", path="/usr/sbin")
+        if not self.program:
+            raise Missing("haproxy is not installed")
+        self.settings, self.log = folder / "haproxy.cfg", folder / "haproxy.log"
+        self.settings.write_text(f"{_USUAL}{sections}\n")
+
+    def __enter__(self):
+        with self.log.open("ab") as log:
+            command = [self.program, "-db", "-f", str(self.settings)]
+            self.process = subprocess.Popen(command, stdout=log, stderr=subprocess.DEVNULL)
+        return self
+
+    def __exit__(self, *_):
+        self.process.terminate()
+        self.process.wait()
+
+    def served(self, path):
+        """The ports behind it that have answered 200 there, in their order."""
+        return [int(line.split()[0]) for line in self.log.read_text().splitlines() if line.endswith(f" 200 {path}")]
