@@ -56,8 +56,9 @@ struct LDAPOutageTests {
     func silence(isTLS: Bool) async {
         let silence = Silence()
         var settings = settings(silence.port, isTLS: isTLS)
-        settings.answerMilliseconds = 300
-        settings.outageMilliseconds = 60_000
+        settings.answerMilliseconds = 2_000
+        // Longer than any test is held up.
+        settings.outageMilliseconds = 86_400_000
         let directory = LDAPDirectory(settings)
         defer { directory.stop() }
         #expect(await cause(directory) == .away)
