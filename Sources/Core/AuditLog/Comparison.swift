@@ -14,7 +14,8 @@ package struct Comparison: Sendable {
             case .changed(let line): "line \(line) was changed"
             case .leftOut(let line): "line \(line) was left out"
             case .putIn(let line): "line \(line) was put in"
-            case .cutOff(let line): "the end was cut off, from line \(line) on"
+            case .cutOff(let line):
+                "the end was cut off, from line \(line) on; or the export is older than the witness: verify a new one"
             }
         }
     }

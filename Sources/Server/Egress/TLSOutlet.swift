@@ -27,6 +27,10 @@ package final class TLSOutlet: Sendable {
     private let failure = FirstFailure()
 
     package init(_ settings: Settings) throws {
+        for case let file? in [settings.authorityFile, settings.identityFile]
+        where access(file, R_OK) != 0 {
+            throw EgressFailure.unreachable("\(file) cannot be read")
+        }
         var tls = TLSConfiguration.makeClientConfiguration()
         tls.minimumTLSVersion = .tlsv12
         if let file = settings.authorityFile { tls.trustRoots = .file(file) }

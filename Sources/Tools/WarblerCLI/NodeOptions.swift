@@ -68,6 +68,11 @@ struct NodeOptions: ParsableArguments {
     func call(_ command: String, _ arguments: AdminValue = .object([])) throws -> AdminValue {
         let request = AdminRequest(command: command, arguments: arguments)
         if let login = try login() {
+            // An export that the witness is ahead of would look cut off.
+            if command == "audit.export" {
+                if request.flag("sign") { login.bearWitness() }
+                return try call(request, by: login)
+            }
             let answer = try call(request, by: login)
             // Afterwards, so that it has seen this act's line.
             login.bearWitness()

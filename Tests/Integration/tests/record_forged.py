@@ -86,7 +86,7 @@ def all_disks(context):
     auditor = Desk(context, node, "ada").hire("auditor").log_in()
     (witness,) = (file.parent for file in auditor.state.rglob("hashes"))
     honest, disk = context.scratch / "honest", context.scratch / "disk"
-    node.cli("audit", "export", str(honest))
+    assert "E-AUDIT" not in auditor.cli("audit", "export", str(honest)).stderr
     assert _offline("audit", "verify", honest, "--witness", witness).returncode == 0
     node.stop()
     shutil.copytree(node.data, disk)
@@ -99,6 +99,7 @@ def all_disks(context):
         done = _offline("audit", "verify", export, "--witness", witness)
         assert done.returncode == 2, done
         assert any(f"line {LINE} was {word}" in one for one in json.loads(done.stdout)["problems"]), done
+        assert "E-AUDIT-BENT" in auditor.cli("audit", "status").stderr, "the witness says nothing"
         node.stop()
         shutil.rmtree(node.data)
         shutil.copytree(disk, node.data)

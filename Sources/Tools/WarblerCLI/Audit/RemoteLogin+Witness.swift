@@ -17,11 +17,12 @@ extension RemoteLogin {
             Terminal.complain(
                 "WARNING: \(failure.message). The witness is \(witness.folder) (warbler explain \(failure.code))"
             )
-        } catch {
+        } catch let problem as RemoteServer.Problem {
             // A server with something to hide would refuse just this.
-            Terminal.complain(
-                "the record could not be witnessed: \(Report.oneLine(.string("\(error)")))"
-            )
+            Terminal.complain("the record could not be witnessed:")
+            _ = server.outcome(of: problem)
+        } catch {
+            Terminal.complain("the record could not be witnessed: \(error)")
         }
     }
 }
