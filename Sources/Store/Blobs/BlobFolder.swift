@@ -90,7 +90,8 @@ package struct BlobFolder: Sendable {
     /// - Parameter milliseconds: younger ones are left out.
     package func names(beginningWith first: UInt8, olderThan milliseconds: UInt64 = 0) -> [Digest] {
         let prefix = hexadecimal([first])
-        let end = time(nil) - Int(clamping: milliseconds / 1_000)
+        // A file's time may be a tick ahead of this clock.
+        let end = milliseconds == 0 ? Int.max : time(nil) - Int(clamping: milliseconds / 1_000)
         return Self.names(in: "\(path)/\(prefix)").compactMap { name in
             guard let bytes = hexadecimalBytes(prefix + name), bytes.count == Digest.count else {
                 return nil
