@@ -26,7 +26,7 @@ package struct Checkpoint: Hashable, Sendable {
     }
 
     fileprivate static func body(_ origin: String, _ size: UInt64, _ root: Digest) -> String {
-        "\(origin)\n\(size)\n\(padded(root.bytes))\n"
+        "\(origin)\n\(size)\n\(Base64.padded(root.bytes))\n"
     }
 
     fileprivate var body: String { Self.body(origin, size, root) }
@@ -56,7 +56,7 @@ package struct CheckpointKey: Hashable, Sendable, CustomStringConvertible {
     }
 
     package var description: String {
-        "\(name)+\(hexadecimal(id))+\(padded([Self.ed25519] + bytes))"
+        "\(name)+\(hexadecimal(id))+\(Base64.padded([Self.ed25519] + bytes))"
     }
 
     fileprivate var id: [UInt8] {
@@ -96,14 +96,9 @@ package struct CheckpointSigner: Sendable {
         let body = Checkpoint.body(key.name, tree.size, tree.root)
         guard let signature = try? secret.sign(Array(body.utf8)),
             let signed = Checkpoint(
-                note: "\(body)\n\(key.signatureStart)\(padded(key.id + signature))\n"
+                note: "\(body)\n\(key.signatureStart)\(Base64.padded(key.id + signature))\n"
             )
         else { preconditionFailure("Ed25519 signs anything, and a server's name is one line") }
         return signed
     }
-}
-
-private func padded(_ bytes: [UInt8]) -> String {
-    let text: String = Base64.encode(bytes)
-    return text + String(repeating: "=", count: (4 - text.utf8.count % 4) % 4)
 }

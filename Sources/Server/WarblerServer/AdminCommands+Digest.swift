@@ -29,7 +29,7 @@ extension AdminCommands {
                     !Self.restless.contains(table)
                 else { return true }
                 var writer = ByteWriter(reserving: 64 + key.count + value.count)
-                writer.blob(digest.withUnsafeBytes { Array($0) })
+                writer.blob(digest.bytes)
                 // Generations differ between nodes.
                 writer.u16(space.partition.raw)
                 writer.blob(Array(key[RowSpace.prefixBytes...]))

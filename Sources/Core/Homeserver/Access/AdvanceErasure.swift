@@ -101,7 +101,7 @@ package struct AdvanceErasure: CommandPayload {
             return row.isApproved
                 ? .rejected(.forbidden("It was approved: too late to take it back")) : set(nil)
         case (.approve, var row?):
-            guard row.subject.utf8.elementsEqual(subject.utf8) else {
+            guard row.subject.sameBytes(as: subject) else {
                 return .rejected(
                     .forbidden(
                         "This would erase something else than you named: see `warbler approval show`"

@@ -51,12 +51,7 @@ extension StateKeys {
 extension StateReader {
     /// Expired ones may be among them.
     package func erasures() throws -> [(id: String, row: ErasureRow)] {
-        var found: [(id: String, row: ErasureRow)] = []
-        try rows(keys.erasures) { key, row in
-            if let id = key.last() { found.append((id, row)) }
-            return true
-        }
-        return found
+        try named(keys.erasures).map { (id: $0.name, row: $0.row) }
     }
 }
 

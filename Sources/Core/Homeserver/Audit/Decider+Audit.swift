@@ -26,8 +26,7 @@ extension Decider {
         for case .devicesRemoved(let gone) in facts where draft.act.action == "logout" {
             draft.act.device = Set(gone.deviceIDs).sorted().joined(separator: " ")
         }
-        let added = AuditLineAdded(line(draft, at: context.wallMilliseconds))
-        return partition == .audit ? .auditLineAdded(added) : added.queued(for: .audit)
+        return AuditLineAdded(line(draft, at: context.wallMilliseconds)).queued(for: .audit)
     }
 
     mutating func line(_ draft: LineDraft, at time: UInt64) -> AuditLine {

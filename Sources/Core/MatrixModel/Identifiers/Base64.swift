@@ -8,6 +8,12 @@ package enum Base64 {
     /// Length of the encoding of `count` bytes.
     package static func encodedCount(_ count: Int) -> Int { (count * 4 + 2) / 3 }
 
+    /// As others than Matrix want it.
+    package static func padded(_ bytes: some Collection<UInt8>) -> String {
+        let text = encode(bytes)
+        return text + String(repeating: "=", count: (4 - text.utf8.count % 4) % 4)
+    }
+
     package static func encode(
         _ bytes: some Collection<UInt8>,
         urlSafe isURLSafe: Bool = false

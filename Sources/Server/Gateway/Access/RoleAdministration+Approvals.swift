@@ -1,4 +1,5 @@
 import AuditLog
+import Encryption
 package import Homeserver
 import MatrixModel
 import Primitives
@@ -41,8 +42,7 @@ extension RoleAdministration {
 
     /// All who could take it back are told.
     private func ask(_ subject: String) async throws -> WaitingErasure {
-        let new = gateway.node.random(6).map { String(Int($0) + 256, radix: 16).dropFirst() }
-            .joined()
+        let new = hexadecimal(gateway.node.random(6))
         guard case .text(let id) = try await advance(.ask, new, subject) else {
             throw MatrixError.internalError
         }

@@ -15,17 +15,10 @@ extension Endpoint {
         let name = "\(end):\(call.user)"
         let code = Cipher.hmacSHA1(key: Array(relay.secret.utf8), Array(name.utf8))
         return Reply([
-            "password": .string(code.base64WithPadding),
+            "password": .string(Base64.padded(code)),
             "ttl": .integer(Int64(relay.seconds)),
             "uris": .array(relay.addresses.map { .string($0) }),
             "username": .string(name),
         ])
-    }
-}
-
-extension [UInt8] {
-    fileprivate var base64WithPadding: String {
-        let text = Base64.encode(self)
-        return text + String(repeating: "=", count: (4 - text.utf8.count % 4) % 4)
     }
 }

@@ -120,11 +120,10 @@ package final class OpenIDClient: Sendable {
         if metadata.wantsSecretInForm {
             fields += [("client_id", id), ("client_secret", secret)]
         } else {
-            let pair = Base64.encode(
+            let pair = Base64.padded(
                 (PercentEncoding.encode(id) + ":" + PercentEncoding.encode(secret)).utf8
             )
-            let padding = String(repeating: "=", count: (4 - pair.utf8.count % 4) % 4)
-            headers = [("Authorization", "Basic " + pair + padding)]
+            headers = [("Authorization", "Basic " + pair)]
         }
         let form = EgressRequest.Method.post(
             Array(PercentEncoding.form(fields).utf8),

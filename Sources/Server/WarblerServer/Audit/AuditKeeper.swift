@@ -139,7 +139,7 @@ final class AuditKeeper: @unchecked Sendable {
     }
 
     private func forgetOldMonths() throws {
-        let (now, days) = (gateway.node.milliseconds(), UInt64(configuration.audit.keepNamesDays))
+        let (now, days) = (gateway.time, UInt64(configuration.audit.keepNamesDays))
         let expired = try node.view().reader(.audit).monthKeys()
             .flatMap { $0.expired(at: now, namesDays: days) }.filter { node.liveKey($0) != nil }
         guard !expired.isEmpty else { return }

@@ -151,11 +151,10 @@ struct RestoredLogs {
         if !revived.isEmpty { try noteRevived(in: kept) }
         if partition == .control {
             try noteTargets(in: kept)
-            try noteLater(Array(entries[kept.endIndex...]), of: partition)
         } else {
             try noteDevices(in: kept, of: partition)
-            try noteRevocations(in: entries[kept.endIndex...], of: partition)
         }
+        try noteRevocations(in: entries[kept.endIndex...], of: partition)
         if batch.byteSize > Self.batchBytes { try write() }
     }
 
