@@ -35,3 +35,12 @@ def ahead(context, seconds):
         words = [compiler, "-shared", "-fPIC", "-O1", "-x", "c", "-", "-o", str(library), "-ldl"]
         subprocess.run(words, input=_SOURCE, text=True, check=True)
     return ["env", f"LD_PRELOAD={library}", f"SECONDS_AHEAD={seconds}"]
+
+
+def restart_off(cluster, node, seconds):
+    """Starts one of a cluster's nodes again, so many seconds ahead, and waits until this start says that it has noticed."""
+    node.stop()
+    before = len(node.log_text())
+    node.wrapper = ahead(cluster.context, seconds)
+    node.start()
+    cluster.wait_until(lambda _: "E-NODE-CLOCK" in node.log_text()[before:])

@@ -177,12 +177,7 @@ def clocks(context):
     Client.register(three.nodes["a"].port, "anna", PASSWORD).close()
     ports = [node.port for node in three.nodes.values()]
     for hours in (1, -1):
-        wrong = three.nodes["b"]
-        wrong.stop()
-        wrong.wrapper = clock.ahead(context, hours * 3_600)
-        wrong.start()
-        # It has noticed, and says so.
-        three.wait_until(lambda _: "E-NODE-CLOCK" in wrong.log_text())
+        clock.restart_off(three, three.nodes["b"], hours * 3_600)
         for first in range(3):
             # Each step at the next node, and at each of them first.
             turn = ports[first:] + ports[:first]

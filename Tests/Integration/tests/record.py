@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
-from harness.clock import ahead
+from harness.clock import ahead, restart_off
 from harness.cluster import Cluster
 from harness.matrix import Client
 from harness.node import binary
@@ -142,11 +142,7 @@ def flood(context):
     a, b, c = nodes = cluster.running()
     anna = a.create_account("anna", "a long password")
     a.create_account("bert", "a long password")
-    c.stop()
-    c.wrapper = ahead(context, 3_600)
-    c.start()
-    for node in nodes:
-        node.cli("user", "show", "anna")
+    restart_off(cluster, c, 3_600)
     guesses = []
 
     def guesser(node, name):
