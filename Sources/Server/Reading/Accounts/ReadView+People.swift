@@ -68,7 +68,7 @@ extension ReadView {
     ) throws(MatrixError) -> [UInt8] {
         try answering {
             let limit = max(1, min(limit ?? Self.peopleUsual, Self.peopleMax))
-            let term = term.lowercased()
+            let term = searchTerm(term)
             var all = try service.opened.people.people(now: service.now) {
                 try accounts().filter { !$0.isDeactivated && !$0.isSpeaker }
                     .map { Person($0.userID, try $0.profile()) }

@@ -75,8 +75,17 @@ struct PublicRoom: Sendable {
     var isWorldReadable = false
     var guestsMayJoin = false
 
+    /// Of each text a search looks at so many characters: it takes their number times the term's length.
+    private static let searchedMax = 1_024
+
     func matches(_ term: String) -> Bool {
-        [name, topic, alias].contains { $0?.lowercased().contains(term) == true }
+        let wanted = Array(term.utf8)
+        return [name, topic, alias].contains { text in
+            guard let text else { return false }
+            let start = String(text.unicodeScalars.prefix(Self.searchedMax))
+            let bytes = Array(start.lowercased().utf8)
+            return bytes.indices.contains { bytes[$0...].starts(with: wanted) }
+        }
     }
 
     /// Roughly what this takes in memory, in bytes.
@@ -147,7 +156,7 @@ extension ReadView {
             )
             var listed = try listedRooms()
             if request.searchTerm?.isEmpty == false || request.roomTypes != nil {
-                let term = (request.searchTerm ?? "").lowercased()
+                let term = searchTerm(request.searchTerm ?? "")
                 listed = try listed.compactMap { entry in
                     let room = try details(entry)
                     if !term.isEmpty, !room.matches(term) { return nil }
@@ -174,6 +183,11 @@ extension ReadView {
         writer.member("total_room_count_estimate", total)
         writer.endObject()
         return writer.finish()
+    }
+
+    /// In small letters, and no longer than a user ID: it is held against all there is.
+    func searchTerm(_ text: String) -> String {
+        String(text.unicodeScalars.prefix(255)).lowercased()
     }
 
     func offset(_ token: String?) throws(MatrixError) -> Int {
