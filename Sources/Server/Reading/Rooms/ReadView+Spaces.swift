@@ -93,7 +93,7 @@ extension ReadView {
                     }
                     continue
                 }
-                if shown == limit {
+                if shown == limit || writer.bytes.count >= settings.pageBytesMax {
                     writer.endArray()
                     writer.member("next_batch", "o\(passed)")
                     writer.endObject()
