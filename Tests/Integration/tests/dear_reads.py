@@ -3,10 +3,13 @@
 from urllib.parse import quote
 
 from harness.matrix import Client, now
+from harness.push_gateway import PushGateway
 from harness.suite import test
 
 API = "/_matrix/client/v3"
 LARGE = "a" * 60_000
+ACCENTS = "é" * 30_000
+PUSHING = {"push": {"gateways_inside": ["127.0.0.1"]}}
 
 
 @test("a search is quick, whatever is looked for in whatever", seconds=60)
@@ -47,3 +50,40 @@ def large_spaces(context):
         place = f"?from={page['next_batch']}" if "next_batch" in page else None
     assert sorted(told) == sorted([top, *spaces])
     node.stop()
+
+
+def _pair(node, gateway, speaker, listener):
+    """Two people in a room, of whom the second has a phone."""
+    first, second = (Client.register(node.port, name) for name in (speaker, listener))
+    room = first.create_room(preset="public_chat")
+    second.join(room)
+    second.post(f"{API}/pushers/set", gateway.pusher(listener))
+    # Pushing begins a moment after the start.
+    _seconds_until_pushed(gateway, first, room)
+    return first, second, room
+
+
+def _seconds_until_pushed(gateway, client, room):
+    begun = now()
+    event = client.send(room, str(begun), "hello")
+    gateway.wait_until(lambda told: any(one.get("event_id") == event for one in told), 10)
+    return now() - begun
+
+
+@test("somebody's push rules keep nobody else's phone waiting", seconds=90)
+def dear_rules(context):
+    with PushGateway() as gateway:
+        node = context.node(settings=PUSHING).start()
+        anna, _, tea = _pair(node, gateway, "anna", "ben")
+        mallory, oscar, den = _pair(node, gateway, "mallory", "oscar")
+        # All but the last hold, and only at the end of the text.
+        conditions = [{"kind": "event_match", "key": "content.body", "pattern": "z"}] * 31
+        conditions.append({"kind": "room_member_count", "is": "0"})
+        for number in range(60):
+            rule = {"conditions": conditions, "actions": ["notify"]}
+            oscar.put(f"{API}/pushrules/global/override/r{number}", rule)
+        for number in range(4):
+            mallory.send(den, str(number), ACCENTS + " z")
+        seconds = _seconds_until_pushed(gateway, anna, tea)
+        assert seconds < 3, f"{seconds:.1f} s"
+        node.stop()

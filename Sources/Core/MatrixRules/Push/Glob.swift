@@ -209,7 +209,8 @@ private struct ManyWords: GlobStates {
 /// Whether `text` in lower case is `lowercased`.
 func equalsIgnoringCase(_ text: String, lowercased: String) -> Bool {
     text.utf8.count == lowercased.utf8.count && text == lowercased
-        || text.lowercased() == lowercased
+        // No text shrinks by more than that, and a long one takes long.
+        || text.utf8.count <= 12 * lowercased.utf8.count && text.lowercased() == lowercased
 }
 
 /// ASCII letters, digits and `_`.
@@ -227,12 +228,18 @@ private func folded(_ scalar: Unicode.Scalar) -> Unicode.Scalar {
     switch scalar.value {
     case 0x41...0x5A: return Unicode.Scalar(UInt8(scalar.value | 0x20))
     case 0..<0x80: return scalar
-    // East Asian scripts have no case, and looking it up is slow.
-    case 0x2E80...0xA63F: return scalar
-    default:
-        let lower = scalar.properties.lowercaseMapping.unicodeScalars
-        return lower.count == 1 ? lower[lower.startIndex] : scalar
+    default: return scalar.value < casedEnd ? lowerCases[Int(scalar.value)] : scalar
     }
+}
+
+/// No script from here on has case.
+private let casedEnd: UInt32 = 0x1F000
+
+/// Made once, for the first character beyond ASCII: to look one up takes many times as long as to match it.
+private let lowerCases: [Unicode.Scalar] = (0..<casedEnd).map { (value: UInt32) -> Unicode.Scalar in
+    guard let scalar = Unicode.Scalar(value) else { return "\u{FFFD}" }
+    let lower = scalar.properties.lowercaseMapping.unicodeScalars
+    return lower.count == 1 ? lower[lower.startIndex] : scalar
 }
 
 /// Decodes a character beyond ASCII. The text is valid UTF-8, coming from a `String`.

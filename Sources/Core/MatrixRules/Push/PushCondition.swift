@@ -96,6 +96,18 @@ enum PushCondition: Sendable {
         }
     }
 
+    /// Whether it may go through all of an event's content.
+    var readsContent: Bool {
+        switch self {
+        case .matches(let path, _), .equals(let path, _), .has(let path, _), .contains(let path, _):
+            switch path {
+            case .type, .sender, .roomID, .stateKey, .eventID, .unknown: return false
+            case .body, .messageType, .membership, .relationType, .content: return true
+            }
+        default: return readsText
+        }
+    }
+
     func holds(_ event: PushEvent, _ room: PushRoom, _ owner: PushRecipient) -> Bool {
         switch self {
         case .matches(let path, let glob):

@@ -11,6 +11,7 @@ package struct PushEvent: Sendable {
 
     /// In lower case, as conditions compare them.
     let foldedType: String
+    let contentBytes: Int
     let body: String?
     let messageType: String?
     let membership: String?
@@ -35,6 +36,7 @@ package struct PushEvent: Sendable {
         self.eventID = eventID
         self.content = content
         foldedType = type.lowercased()
+        contentBytes = content?.rawBytes.count ?? 0
         body = content?["body"]?.string
         membership = content?["membership"]?.string
         messageType = content?["msgtype"]?.string

@@ -77,6 +77,8 @@ package struct PushRuleSet: Sendable {
         let type: String?
         let conditions: [PushCondition]
         let outcome: PushOutcome
+        /// How often it may go through an event's content.
+        let readings: Int
 
         init(_ conditions: [PushCondition], _ outcome: PushOutcome) {
             var type: String?
@@ -87,6 +89,7 @@ package struct PushRuleSet: Sendable {
             }
             self.type = type
             self.outcome = outcome
+            readings = conditions.count { $0.readsContent }
         }
 
         private var takesMembers: Bool { type == nil || type == "m.room.member" }
@@ -97,6 +100,10 @@ package struct PushRuleSet: Sendable {
                 && !conditions.contains { if case .stateKeyIsOwner = $0 { true } else { false } }
         }
     }
+
+    /// Bytes of content that are read for one event and one user: 32 times the largest event, 500 times one of 4 KiB.
+    /// Rules that would read more do not match. Those about rooms, senders, types and mentions read none.
+    private static let workMax = 2 << 20
 
     /// Enabled rules that could match, most important first.
     private let rules: [Rule]
@@ -160,9 +167,13 @@ package struct PushRuleSet: Sendable {
         for recipient: PushRecipient
     ) -> PushOutcome {
         guard event.sender != recipient.user else { return .nothing }
+        var workLeft = Self.workMax
         // By index: taking a rule out of the array would count references for nothing.
         rules: for index in rules.indices {
             if let type = rules[index].type, type != event.foldedType { continue }
+            let work = rules[index].readings * event.contentBytes
+            if work > workLeft { continue }
+            workLeft -= work
             for condition in rules[index].conditions
             where !condition.holds(event, room, recipient) {
                 continue rules
