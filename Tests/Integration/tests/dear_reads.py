@@ -87,3 +87,21 @@ def dear_rules(context):
         seconds = _seconds_until_pushed(gateway, anna, tea)
         assert seconds < 3, f"{seconds:.1f} s"
         node.stop()
+
+
+@test("notifications come in pages of bounded size", seconds=60)
+def large_notifications(context):
+    node = context.node().start()
+    anna, ben = (Client.register(node.port, name) for name in ("anna", "ben"))
+    room = anna.create_room(preset="public_chat")
+    ben.join(room)
+    said = [anna.send(room, str(number), LARGE) for number in range(80)]
+    told, place = [], ""
+    while place is not None:
+        response = ben.connection.request("GET", f"{API}/notifications?limit=1000{place}")
+        assert len(response.body) < 3 << 20, len(response.body)
+        page = response.json()
+        told += [each["event"]["event_id"] for each in page["notifications"]]
+        place = f"&from={page['next_token']}" if "next_token" in page else None
+    assert told == said[::-1]
+    node.stop()

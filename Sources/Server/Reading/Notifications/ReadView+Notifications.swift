@@ -7,6 +7,9 @@ import Projections
 import Sync
 
 extension ReadView {
+    /// Bytes of content times conditions that read them, for one page.
+    private static var noticeWorkMax: Int { 64 << 20 }
+
     /// `GET /notifications`: what notified a user in the rooms they are in, the latest first. It is judged again as
     /// it is read, by the rules that they have now.
     package func notifications(
@@ -26,32 +29,37 @@ extension ReadView {
                 try NoticeSource($0, reader, before: end, self)
             }
             var rowsLeft = settings.pageRowsMax
-            var found: [(event: RenderedEvent, outcome: PushOutcome, source: Int)] = []
+            // Own rules over long events are work that others may make as large as they like.
+            let readings =
+                reader.wishes.areDefaults ? 1 : reader.wishes.rules.textConditionCount + 1
+            var workLeft = Self.noticeWorkMax
+            var found = 0
+            var writer = JSONWriter(reserving: 4_096)
+            writer.beginObject()
+            writer.key("notifications")
+            writer.beginArray()
             // Where the next page begins: before all that was looked at.
             var next: UInt64?
             while let latest = sources.indices.max(by: {
                 sources[$0].timestamp ?? 0 < sources[$1].timestamp ?? 0
             }), let time = sources[latest].timestamp {
+                let isFull = found >= limit || writer.bytes.count >= settings.pageBytesMax
+                let isSpent = rowsLeft <= 0 || workLeft <= 0
                 // Events of one moment stay together.
-                guard found.count < limit && rowsLeft > 0 || time == next else { break }
+                if isFull || isSpent, time != next { break }
                 next = time
                 rowsLeft -= 1
+                workLeft -= sources[latest].contentBytes * readings
                 if let (event, outcome) = try sources[latest].take(),
                     outcome.highlights || !wantsHighlights
                 {
-                    found.append((event, outcome, latest))
+                    found += 1
+                    try sources[latest].write(event, outcome, to: requester, into: &writer)
                 }
             }
             let isOver = sources.allSatisfy { $0.timestamp == nil }
-            var writer = JSONWriter(reserving: 512 + found.count * 768)
-            writer.beginObject()
-            if let next, !isOver { writer.member("next_token", String(next)) }
-            writer.key("notifications")
-            writer.beginArray()
-            for (event, outcome, source) in found {
-                try sources[source].write(event, outcome, to: requester, into: &writer)
-            }
             writer.endArray()
+            if let next, !isOver { writer.member("next_token", String(next)) }
             writer.endObject()
             return writer.finish()
         }
@@ -80,6 +88,7 @@ private struct NoticeSource {
 
     /// When the next event was sent; nil where there is none.
     var timestamp: UInt64? { event?.timestamp }
+    var contentBytes: Int { event?.content.count ?? 0 }
 
     init?(
         _ roomID: String,
