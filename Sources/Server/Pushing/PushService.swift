@@ -58,6 +58,8 @@ package final class PushService: @unchecked Sendable {
     private var members: [String: Set<String>] = [:]
     /// Who was just invited.
     private var invited: [String: Set<String>] = [:]
+    /// People for whom nothing is done for a while, each with whether they have to be loaded then.
+    private var resting: [String: Bool] = [:]
     private var isStopped = false
     private var serials: UInt64 = 0
 
@@ -127,8 +129,28 @@ package final class PushService: @unchecked Sendable {
         }
     }
 
+    /// All wait in one queue, and what is read for somebody takes as long as they like: many rooms, much that is
+    /// unread, other rules each time. After such work they rest ten times as long.
+    /// - Parameter begun: `threadNanoseconds` before it.
+    private func charge(_ user: String, since begun: UInt64) {
+        let milliseconds = Int((threadNanoseconds() - begun) / 1_000_000)
+        guard milliseconds >= 2, resting[user] == nil else { return }
+        resting[user] = false
+        queue.asyncAfter(deadline: .now() + .milliseconds(10 * milliseconds)) { [self] in
+            let needsLoad = resting.removeValue(forKey: user) ?? false
+            guard !isStopped else { return }
+            if needsLoad { return load(user) }
+            for id in pushers(of: user) { pump(user, id) }
+        }
+    }
+
     /// Reads a user's pushers, and what none of them was told yet.
     private func load(_ user: String) {
+        guard resting[user] == nil else {
+            resting[user] = true
+            return
+        }
+        let begun = threadNanoseconds()
         // What happens from now on is heard, and after that it is looked at what had happened.
         isNeeded.store(true, ordering: .sequentiallyConsistent)
         defer { isNeeded.store(!sessions.isEmpty, ordering: .releasing) }
@@ -167,6 +189,7 @@ package final class PushService: @unchecked Sendable {
         }
         sessions[user] = session
         for room in rooms { members[room, default: []].insert(user) }
+        charge(user, since: begun)
         for id in session.pushers.keys { pump(user, id) }
     }
 
@@ -195,11 +218,13 @@ package final class PushService: @unchecked Sendable {
         case .tokensVoided(let user, _), .deactivated(let user):
             if sessions[user] != nil { load(user) }
         case .user(let user, .wishes):
-            guard sessions[user] != nil, let reader = try? reading.ownView().pushReader(user) else {
-                return
-            }
-            sessions[user]?.reader = reader
+            guard sessions[user] != nil else { return }
             sessions[user]?.counts = [:]
+            guard resting[user] == nil else { return load(user) }
+            let begun = threadNanoseconds()
+            guard let reader = try? reading.ownView().pushReader(user) else { return }
+            sessions[user]?.reader = reader
+            charge(user, since: begun)
         case .membership(let user, let room, let membership):
             guard sessions[user] != nil else { return }
             if membership == "invite" { invited[room, default: []].insert(user) }
@@ -271,9 +296,11 @@ package final class PushService: @unchecked Sendable {
     // MARK: Telling gateways
 
     private func pump(_ user: String, _ id: PusherID) {
-        guard !isStopped, let reader = sessions[user]?.reader,
+        guard !isStopped, resting[user] == nil, let reader = sessions[user]?.reader,
             var pusher = sessions[user]?.pushers[id], !pusher.isBusy
         else { return }
+        let begun = threadNanoseconds()
+        defer { charge(user, since: begun) }
         let view = reading.ownView()
         guard (try? view.isLocked(user)) != true else { return }
         let oldest = wallMilliseconds() - settings.ageMaxMilliseconds

@@ -1,5 +1,6 @@
 """What is cheap to write, and would be dear to read: each read has an end."""
 
+import threading
 from urllib.parse import quote
 
 from harness.matrix import Client, now
@@ -105,3 +106,39 @@ def large_notifications(context):
         place = f"&from={page['next_token']}" if "next_token" in page else None
     assert told == said[::-1]
     node.stop()
+
+
+@test("who has what is unread counted again and again keeps nobody else's phone waiting", seconds=90)
+def dear_counts(context):
+    with PushGateway() as gateway:
+        node = context.node(settings=PUSHING).start()
+        anna, _, tea = _pair(node, gateway, "anna", "ben")
+        speaker, mallory, hall = _pair(node, gateway, "cleo", "mallory")
+        for number in range(30):
+            speaker.send(hall, str(number), ACCENTS)
+        for number in range(25):
+            rule = {"pattern": f"{number}" + "?" * 200, "actions": ["notify"]}
+            mallory.put(f"{API}/pushrules/global/content/r{number}", rule)
+        den = mallory.create_room()
+        under_way, over = threading.Event(), threading.Event()
+
+        def stir():
+            """Other rules void all counts, and who speaks may have another number on their phone."""
+            turn = 0
+            while not over.wait(0.02):
+                turn += 1
+                mallory.put(f"{API}/pushrules/global/content/r0/enabled", {"enabled": turn % 2 == 0})
+                mallory.send(den, str(turn), "x")
+                if turn == 40:
+                    under_way.set()
+
+        thread = threading.Thread(target=stir)
+        thread.start()
+        try:
+            assert under_way.wait(30)
+            seconds = _seconds_until_pushed(gateway, anna, tea)
+        finally:
+            over.set()
+            thread.join()
+        assert seconds < 3, f"{seconds:.1f} s"
+        node.stop()
