@@ -126,7 +126,7 @@ extension PusherWish {
                 told["sender_display_name"] = names.sender.map { .string($0) }
                 told["room_name"] = names.room.map { .string($0) }
                 told["user_is_target"] = notice.isInvitation ? true : nil
-                told["content"] = try? JSONValue(parsing: notice.content, limits: .stored)
+                told["content"] = try? JSONValue(parsing: names.content, limits: .stored)
             }
         }
         told["devices"] = [device]

@@ -1,5 +1,7 @@
 """Phones that sleep are woken by whichever node is left."""
 
+import threading
+
 from harness.cluster import Cluster
 from harness.matrix import Client
 from harness.people import PATIENCE
@@ -70,3 +72,29 @@ def pushing(context):
             )
         )
         context.note(f"{len(said)} messages to 5 phones, {repeated} told twice in {kills} deaths")
+
+
+@test("a push that had to wait tells nothing that was erased meanwhile", seconds=120)
+def erased_push(context):
+    asked, is_back = threading.Event(), threading.Event()
+
+    def answer(notification):
+        status = 200 if is_back.is_set() else 503
+        asked.set()
+        return status
+
+    with PushGateway(answer) as gateway:
+        node = context.node(settings={"push": {"gateways_inside": ["127.0.0.1"], "tells_content": True}}).start()
+        anna, ben, cleo = (Client.register(node.port, name) for name in ("anna", "ben", "cleo"))
+        room = ben.create_room(preset="public_chat")
+        for other in (anna, cleo):
+            other.join(room)
+        ben.post("/_matrix/client/v3/pushers/set", gateway.pusher("phone") | {"data": {"url": gateway.url}})
+        anna.send(room, "1", "a secret")
+        assert asked.wait(30)
+        node.cli("user", "deactivate", "anna", "--erase", "--yes", timeout=90)
+        is_back.set()
+        cleo.send(room, "1", "hello")
+        gateway.wait_until(lambda told: any(one.get("content", {}).get("body") == "hello" for one in told))
+        assert "a secret" not in str(gateway.told)
+        node.stop()

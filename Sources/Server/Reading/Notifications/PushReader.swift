@@ -12,7 +12,7 @@ package struct PushReader: Sendable {
     let wishes: AccountCache.Wishes
 }
 
-/// One event that notifies one user.
+/// One event that notifies one user. It may wait for days, so it holds nothing that a key has opened of the event.
 package struct PushNotice: Sendable {
     package let userID: String
     package let roomID: String
@@ -24,16 +24,11 @@ package struct PushNotice: Sendable {
     package let sender: String
     /// Milliseconds since 1970.
     package let timestamp: UInt64
-    /// Shared by all whom it notifies.
-    private let event: RenderedEvent
     package let tweaks: [JSONValue.Member]
     package let highlights: Bool
     /// The user is invited by it.
     package let isInvitation: Bool
     let thread: String?
-
-    /// A JSON object.
-    package var content: [UInt8] { Array(event.content) }
 
     init(_ event: RenderedEvent, _ outcome: PushOutcome, to userID: String, in rows: RoomRows) {
         self.userID = userID
@@ -44,7 +39,6 @@ package struct PushNotice: Sendable {
         type = event.type
         sender = event.sender
         timestamp = event.timestamp
-        self.event = event
         tweaks = outcome.tweaks
         highlights = outcome.highlights
         isInvitation = event.type == "m.room.member" && event.stateKey == userID
@@ -55,6 +49,8 @@ package struct PushNotice: Sendable {
 package struct PushNames: Sendable {
     package let sender: String?
     package let room: String?
+    /// A JSON object; empty where it cannot be read.
+    package let content: [UInt8]
 }
 
 extension RoomRows {
@@ -93,7 +89,7 @@ extension ReadView {
         return own.map { Membership(ofContent: $0.event.clear[...]) == .join } ?? false
     }
 
-    /// How people call whom and where an event comes from.
+    /// How people call whom and where an event comes from, and what it says by now.
     package func names(of notice: PushNotice) -> PushNames {
         func word(_ type: String, _ stateKey: String, _ name: String) -> String? {
             guard let event = try? rows(of: notice.roomID)?.currentState(type, stateKey) else {
@@ -101,9 +97,11 @@ extension ReadView {
             }
             return (try? JSONDocument(parsing: event.content).root)?[name]?.string
         }
+        let said = try? rows(of: notice.roomID)?.event(at: notice.position)
         return PushNames(
             sender: word("m.room.member", notice.sender, "displayname"),
-            room: word("m.room.name", "", "name")
+            room: word("m.room.name", "", "name"),
+            content: said.map { Array($0.content) } ?? []
         )
     }
 
