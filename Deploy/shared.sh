@@ -7,7 +7,7 @@ ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # One configuration serves the tests and everyday work: optimised, assertions on, and with the bugs in it
 # that the simulator has to find (`PlantedBug`), asleep until it wakes one.
 # shellcheck disable=SC2034
-SWIFT_FLAGS=(-c release -Xswiftc -assert-config -Xswiftc Debug -Xswiftc -DPLANTED_BUGS)
+SWIFT_FLAGS=(-c release -debug-info-format none -Xswiftc -assert-config -Xswiftc Debug -Xswiftc -DPLANTED_BUGS)
 
 # The server that people run is built apart, so that neither build undoes the other: without the
 # assertions and the bugs that are for tests (preconditions stay), and with Swift's runtime inside.
