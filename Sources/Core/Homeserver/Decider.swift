@@ -22,7 +22,7 @@ package struct Decider<Store: KeyValueReader, Keys: KeyReader>: Sendable {
     package var space = StorageSpace.enough
 
     /// Rooms in memory, advanced by what was appended.
-    var rooms: [String: RoomHead] = [:]
+    var rooms: [RoomID: RoomHead] = [:]
     /// Users and aliases that an entry under way changes.
     var busy: [String: LogIndex] = [:]
     /// Answers of commands under way.

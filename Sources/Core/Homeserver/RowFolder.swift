@@ -1,5 +1,6 @@
 package import KeyValue
 package import Keyspace
+import MatrixModel
 package import Primitives
 package import Projections
 
@@ -15,7 +16,7 @@ package struct RowFolder<Store: KeyValueReader>: Sendable {
     private var hasFolded = false
 
     // What folds read again and again.
-    var rooms: [String: RoomRow] = [:]
+    var rooms: [RoomID: RoomRow] = [:]
     var heads: [UInt64: RoomHeadRow] = [:]
     var dirtyHeads: [UInt64] = []
     /// Nil: not read yet.

@@ -95,6 +95,54 @@ def spellings(context):
     assert twin == 400
 
 
+@test("hostile: a room ID in another spelling is no room", seconds=120)
+def room_spellings(context):
+    # With one partition, both spellings lead to the same.
+    (mallory,) = people(context, "mallory", settings={"partitions": {"count": 1}})
+    rooms = (mallory.create_room(room_version="11") for _ in range(200))
+    room = next(room for room in rooms if "K" in room)
+    twin = room.replace("K", KELVIN)
+    mallory.send(room, "1", "said")
+    # By this, what she may see of the room is in memory; and what she said is not.
+    mallory.state(room, "m.room.create")
+    answers = [
+        status(mallory.get, mallory.room_path(twin, "messages?dir=b")),
+        status(mallory.send, twin, "2", "astray"),
+        status(mallory.put, f"{API}/directory/list/room/{quote(twin)}", {"visibility": "public"}),
+    ]
+    assert answers == [403, 403, 404], answers
+    (last,) = mallory.get(mallory.room_path(room, "messages?dir=b&limit=1"))["chunk"]
+    assert last["content"].get("body") == "said", last
+
+
+@test("hostile: what is asked for in another spelling hides nothing", seconds=120)
+def wish_spellings(context):
+    alice, mallory = people(context, "alice", "mallory")
+    room = alice.create_room()
+    alice.set_state(room, "K", {})
+
+    def sliding(person, kind):
+        return person.slide({"lists": {"all": {"ranges": [[0, 9]], "required_state": [[kind, ""]]}}})
+
+    def filtered(person, kind):
+        wishes = json.dumps({"room": {"timeline": {"types": [kind]}}}, ensure_ascii=False)
+        return person.get(f"{API}/sync?filter={quote(wishes)}")
+
+    sliding(mallory, KELVIN)
+    filtered(mallory, KELVIN)
+    # The twins lie on both sides of where an answer's first piece ends.
+    version = alice.post(API + "/room_keys/version", {"algorithm": "a", "auth_data": {}})["version"]
+    key = {"first_message_index": 0, "forwarded_count": 0, "is_verified": True, "session_data": {}}
+    path = f"{API}/room_keys/keys/{quote(room)}?version={version}"
+    alice.put(path, {"sessions": dict.fromkeys([*map(str, range(249)), "K", KELVIN], key)})
+    told = [
+        sliding(alice, "K")["rooms"][room].get("required_state", []),
+        filtered(alice, "K")["rooms"]["join"][room]["timeline"]["events"],
+        alice.get(path)["sessions"],
+    ]
+    assert [*map(len, told)] == [1, 1, 251], [*map(len, told)]
+
+
 @test("hostile: a flood pushes out its own messages, and not those that waited before", seconds=180)
 def flood(context):
     alice, bob, mallory = people(context, "alice", "bob", "mallory")

@@ -43,7 +43,7 @@ package struct PublishRoom: CommandPayload {
         else { return .rejected(.forbidden("You may not change this room's directory entry")) }
         head.isPublic = isPublic
         head.lastIndex = context.nextIndex
-        decider.rooms[roomID] = head
+        decider.rooms[RoomID(trusted: roomID)] = head
         return .append([.roomPublished(RoomPublished(roomID: roomID, isPublic: isPublic))], .done)
     }
 }

@@ -1,5 +1,6 @@
 package import Encryption
 import Keyspace
+import MatrixModel
 package import Primitives
 package import Projections
 
@@ -40,6 +41,12 @@ package struct BackedUpKeyID: Hashable, Sendable {
         self.roomID = roomID
         self.sessionID = sessionID
     }
+
+    /// As rows tell them apart.
+    package static func == (a: BackedUpKeyID, b: BackedUpKeyID) -> Bool {
+        a.sessionID.sameBytes(as: b.sessionID) && a.roomID.sameBytes(as: b.roomID)
+    }
+
     func encode(into writer: inout ByteWriter) {
         writer.string(roomID)
         writer.string(sessionID)

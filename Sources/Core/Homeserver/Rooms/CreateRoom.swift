@@ -144,7 +144,7 @@ package struct CreateRoom: CommandPayload {
             facts.append(message.queued(for: decider.map.partition(of: alias)))
         }
         head.lastIndex = context.nextIndex
-        decider.rooms[roomID] = head
+        decider.rooms[RoomID(trusted: roomID)] = head
         return .append(facts, .room(roomID))
     }
 

@@ -178,11 +178,12 @@ extension Decider {
         to head: inout RoomHead,
         _ context: DecisionContext
     ) throws -> Result<[Fact], Refusal> {
+        let id = RoomID(trusted: head.roomID)
         // The head is taken out while it changes: a copy in the table would double it.
-        rooms[head.roomID] = nil
+        rooms[id] = nil
         let made = try append(draft, by: author, to: &head, ordinal: 0, context)
         if case .success = made { head.lastIndex = context.nextIndex }
-        rooms[head.roomID] = head
+        rooms[id] = head
         return made
     }
 

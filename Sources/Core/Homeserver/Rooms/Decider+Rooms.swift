@@ -27,19 +27,20 @@ extension Decider {
     /// The room's head in memory, or from its rows, knowing what `slots` hold.
     mutating func head(_ roomID: String, knowing slots: [StateSlot] = []) throws -> RoomHead? {
         uses += 1
+        let id = RoomID(trusted: roomID)
         // Taken out while it changes: a copy in the table would double it.
         guard
-            var head = try rooms.removeValue(forKey: roomID)
+            var head = try rooms.removeValue(forKey: id)
                 ?? rows.roomHead(roomID, knowing: slots)
         else { return nil }
         head.lastUse = uses
-        defer { rooms[roomID] = head }
+        defer { rooms[id] = head }
         try rows.recall(slots, in: &head)
         return head
     }
 
     /// What is held of a room, and nothing that was not asked for.
-    package func heldRoom(_ roomID: String) -> RoomHead? { rooms[roomID] }
+    package func heldRoom(_ roomID: String) -> RoomHead? { rooms[RoomID(trusted: roomID)] }
 
     /// The same, knowing who is what in it.
     mutating func head(_ roomID: String, members: [String]) throws -> RoomHead? {

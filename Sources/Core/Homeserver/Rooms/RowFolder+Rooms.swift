@@ -1,17 +1,18 @@
+import MatrixModel
 import Primitives
 import Projections
 
 extension RowFolder {
     /// Rooms never change their number, version or key, so a row that was read stays known.
     mutating func room(_ roomID: String) throws -> RoomRow? {
-        if let known = rooms[roomID] { return known }
+        if let known = rooms[RoomID(trusted: roomID)] { return known }
         guard let found = try self[keys.roomByID(roomID)] else { return nil }
-        rooms[roomID] = found
+        rooms[RoomID(trusted: roomID)] = found
         return found
     }
 
     mutating func begin(_ roomID: String, _ room: RoomRow) {
-        rooms[roomID] = room
+        rooms[RoomID(trusted: roomID)] = room
         put(keys.roomByID(roomID), room)
         setHead(room.number, RoomHeadRow(lastEventID: "", depth: 0, lastPosition: .zero))
     }

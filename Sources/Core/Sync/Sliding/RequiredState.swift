@@ -14,6 +14,12 @@ package struct RequiredState: Hashable, Sendable {
 
         package var wantsAll: Bool { stateKeys.isEmpty }
 
+        /// By bytes: who wants the same is told the same, and state goes by bytes.
+        package static func == (a: Entry, b: Entry) -> Bool {
+            a.type.sameBytes(as: b.type)
+                && a.stateKeys.elementsEqual(b.stateKeys) { $0.sameBytes(as: $1) }
+        }
+
         func wants(_ stateKey: String, by user: String) -> Bool {
             wantsAll
                 || stateKeys.contains {

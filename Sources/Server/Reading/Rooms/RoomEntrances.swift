@@ -1,4 +1,5 @@
 import Homeserver
+import MatrixModel
 import MatrixRules
 import Primitives
 import Synchronization
@@ -35,7 +36,8 @@ final class LastRelated: Sendable {
 /// Who read in which room lately: whoever turns pages asks for one after the other.
 final class RoomEntrances: Sendable {
     private struct Key: Hashable {
-        let roomID: String
+        /// By bytes: another spelling leads to another partition, where the room's number is another room's.
+        let roomID: RoomID
         let userID: String
     }
 
@@ -56,7 +58,7 @@ final class RoomEntrances: Sendable {
 
     /// - Parameter event: the last one of the room, which the reader's rows have.
     func find(_ roomID: String, _ userID: String, asOf event: LogIndex) -> RoomEntrance? {
-        let key = Key(roomID: roomID, userID: userID)
+        let key = Key(roomID: RoomID(trusted: roomID), userID: userID)
         guard let found = known.withLock(of: key, { $0.find(key) }), found.event == event else {
             return nil
         }
@@ -67,7 +69,7 @@ final class RoomEntrances: Sendable {
         guard access.memberships.count <= Self.changesMax,
             access.visible.readable.count <= Self.changesMax
         else { return }
-        let key = Key(roomID: access.rows.roomID, userID: access.userID)
+        let key = Key(roomID: RoomID(trusted: access.rows.roomID), userID: access.userID)
         let made = Known(entrance: RoomEntrance(access), event: event)
         known.withLock(of: key) { $0.keep(made, key) }
     }

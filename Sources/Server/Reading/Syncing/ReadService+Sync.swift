@@ -447,6 +447,11 @@ final class FilterCache: Sendable {
         /// Whose ID it is; empty for a filter itself, `*` for one that was stored.
         let owner: String
         let stateForm: StateForm
+
+        /// By bytes, as filters tell types apart.
+        static func == (a: Key, b: Key) -> Bool {
+            a.text.sameBytes(as: b.text) && a.owner == b.owner && a.stateForm == b.stateForm
+        }
     }
 
     private let kept = Mutex(RecentCosts<Key, FilterBox>(max: 16 << 20))
