@@ -121,7 +121,13 @@ package final class PeerLinks: Sendable {
         }
         for link in links { link.end() }
         roster.set([])
-        try? await listener?.close()
+        if let listener {
+            try? await listener.close()
+            // A connection that was just accepted goes from one loop to the other, and back: both must still be there.
+            for _ in 0..<2 {
+                for loop in group.makeIterator() { try? await loop.submit {}.get() }
+            }
+        }
         try? await group.shutdownGracefully()
     }
 
