@@ -108,8 +108,12 @@ package struct ByteReader: Sendable {
     }
 
     package mutating func string() throws(DecodeError) -> String {
-        let slice = try blob()
-        guard let text = String(validating: slice, as: UTF8.self) else { throw .badUTF8 }
+        let text = try blob().withUnsafeBufferPointer { bytes in
+            // Nearly all are names in ASCII, and validating looks up generic types each time.
+            bytes.reduce(0, |) < 0x80
+                ? String(decoding: bytes, as: UTF8.self) : String(validating: bytes, as: UTF8.self)
+        }
+        guard let text else { throw .badUTF8 }
         return text
     }
 

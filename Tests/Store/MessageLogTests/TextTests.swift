@@ -1,0 +1,21 @@
+import Primitives
+import Testing
+
+@Suite("Text in records and rows")
+struct TextTests {
+    @Test("It comes back byte for byte", arguments: ["", "plain", "e\u{301}\u{212A}\u{FFFD}\0"])
+    func readBack(text: String) throws {
+        var writer = ByteWriter()
+        writer.string(text)
+        var reader = ByteReader(writer.bytes)
+        #expect(Array(try reader.string().utf8) == Array(text.utf8))
+    }
+
+    @Test("What is no UTF-8 is refused, and not repaired")
+    func refused() {
+        for bytes: [UInt8] in [[1, 0x80], [3, 0xF0, 0x9F, 0x92], [2, 0x61, 0xC3]] {
+            var reader = ByteReader(bytes)
+            #expect(throws: DecodeError.badUTF8) { try reader.string() }
+        }
+    }
+}
