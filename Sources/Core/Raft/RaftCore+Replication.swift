@@ -153,6 +153,19 @@ extension RaftCore {
     ) -> Bool {
         let next = tracker.members[position].next
         if tracker.members[position].isPaused { return false }
+        // With a full window only empty appends go out. If all that filled it was lost, one of
+        // them gets through in the end, and its answer empties the window.
+        let isThrottled =
+            tracker.members[position].state == .replicate
+            && tracker.members[position].inflight.isFull
+        let isStored = next < log.unstable.offset
+        // Before a term is looked up: far back in the log, that is a read from the disk.
+        if isThrottled, !evenIfEmpty, log.reaches(next) { return false }
+        if !isThrottled, isStored, catchUpRoom <= 0, log.reaches(next) {
+            owesCatchUp = true
+            // Nothing is said in vain: whoever probes waits for an answer after each message.
+            return false
+        }
         let previous = next.previous
         let found = log.term(at: previous)
         if found == .faulty { log.miss(previous) }
@@ -160,17 +173,6 @@ extension RaftCore {
             return sendSnapshot(to: position)
         }
         var entries: [Entry] = []
-        // With a full window only empty appends go out. If all that filled it was lost, one of
-        // them gets through in the end, and its answer empties the window.
-        let isThrottled =
-            tracker.members[position].state == .replicate
-            && tracker.members[position].inflight.isFull
-        let isStored = next < log.unstable.offset
-        if !isThrottled, isStored, catchUpRoom <= 0 {
-            owesCatchUp = true
-            // Nothing is said in vain: whoever probes waits for an answer after each message.
-            return false
-        }
         if !isThrottled, next <= log.lastIndex {
             do {
                 let room = isStored ? catchUpRoom : .max
