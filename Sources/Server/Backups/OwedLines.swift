@@ -1,3 +1,4 @@
+import Glibc
 package import Homeserver
 package import MessageLog
 package import Primitives
@@ -27,6 +28,7 @@ package struct OwedLines {
             // That restore has settled them.
             if entry.kind == .incarnationBegun { sources[partition]?.waiting = [] }
         }
+        guard partition == .audit || Self.mayNameRecord(entry.body) else { return }
         for fact in try entry.facts {
             switch fact {
             case .outboxReceived(let one) where partition == .audit:
@@ -38,6 +40,21 @@ package struct OwedLines {
                 sources[partition]?.waiting.removeAll { $0.sequence <= known }
             default: break
             }
+        }
+    }
+
+    /// Whether the audit partition's number is among these bytes, as in every fact about its outboxes. Of 100 messages
+    /// one has it by chance; to decode them all would take a fifth of a restore.
+    private static func mayNameRecord(_ body: [UInt8]) -> Bool {
+        let number = PartitionID.audit.raw
+        return body.withUnsafeBytes { bytes in
+            guard let start = bytes.baseAddress else { return false }
+            var place = 0
+            while let found = memchr(start + place, Int32(number >> 8), bytes.count - place) {
+                place = UnsafeRawPointer(found) - start + 1
+                if place < bytes.count, bytes[place] == number & 0xFF { return true }
+            }
+            return false
         }
     }
 
