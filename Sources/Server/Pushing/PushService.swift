@@ -201,7 +201,8 @@ package final class PushService: @unchecked Sendable {
         let news = changes.filter { change in
             switch change {
             case .user(_, .pushers): true
-            case .user(_, .wishes), .room, .receipts, .membership, .tokensVoided, .deactivated:
+            case .user(_, .wishes), .room, .receipts, .membership, .tokensVoided, .deactivated,
+                .locked:
                 isNeeded
             default: false
             }
@@ -217,6 +218,8 @@ package final class PushService: @unchecked Sendable {
         case .user(let user, .pushers): load(user)
         case .tokensVoided(let user, _), .deactivated(let user):
             if sessions[user] != nil { load(user) }
+        // Or open again: then what has waited goes out.
+        case .locked(let user): for id in pushers(of: user) { pump(user, id) }
         case .user(let user, .wishes):
             guard sessions[user] != nil else { return }
             sessions[user]?.counts = [:]

@@ -98,3 +98,32 @@ def erased_push(context):
         gateway.wait_until(lambda told: any(one.get("content", {}).get("body") == "hello" for one in told))
         assert "a secret" not in str(gateway.told)
         node.stop()
+
+
+@test("who is unlocked hears what has waited, and nobody is notified of what came before them", seconds=60)
+def unlocked_push(context):
+    with PushGateway() as gateway:
+        node = context.node(settings={"push": {"gateways_inside": ["127.0.0.1"]}}).start()
+        anna, ben, cleo = (Client.register(node.port, name) for name in ("anna", "ben", "cleo"))
+        room = anna.create_room(preset="public_chat")
+        anna.send(room, "1", "to nobody")
+        for other in (ben, cleo):
+            other.join(room)
+            other.post("/_matrix/client/v3/pushers/set", gateway.pusher(other.user))
+
+        def await_push(person, event):
+            wanted = (event, person.user)
+            gateway.wait_until(
+                lambda told: wanted in [(one.get("event_id"), one["devices"][0]["pushkey"]) for one in told], 30
+            )
+
+        first = anna.send(room, "2", "to both")
+        await_push(ben, first)
+        node.cli("user", "lock", "ben")
+        second = anna.send(room, "3", "to one")
+        await_push(cleo, second)
+        node.cli("user", "unlock", "ben")
+        await_push(ben, second)
+        listed = ben.get("/_matrix/client/v3/notifications")["notifications"]
+        assert [one["event"]["event_id"] for one in listed] == [second, first], listed
+        node.stop()

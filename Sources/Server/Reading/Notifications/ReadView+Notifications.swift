@@ -105,7 +105,8 @@ private struct NoticeSource {
         access = try RoomAccess(rows, userID: reader.userID)
         room = try view.service.opened.unread.room(rows, head).push
         recipient = try rows.recipient(reader.userID, reader.wishes)
-        start = StreamPosition(access.memberships.last { $0.value != .join }?.position ?? 0)
+        let before = access.memberships.last { $0.value != .join } ?? access.memberships.first
+        start = StreamPosition(before?.position ?? 0)
         let end = view.end(of: rows)
         try goOn(below: try time.map { try place(of: $0, before: end) } ?? end)
     }
