@@ -27,8 +27,8 @@ def searches(context):
         return [each["room_id"] for each in page["chunk"]]
 
     assert found("FOR all") == [room]
-    for length in (100, 5_000):
-        assert found("a" * length + "b" + "a" * length) == []
+    assert found("a" * 100 + "b" + "a" * 100) == []
+    assert found("a" * 5_000 + "b" + "a" * 5_000) == [room], "of a term, the beginning counts"
     node.stop()
 
 
