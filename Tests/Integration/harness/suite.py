@@ -113,7 +113,9 @@ def _run_beside(tests):
                 process = subprocess.Popen(
                     [sys.executable, sys.argv[0], each.name],
                     stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
-                    env=os.environ | {"WARBLER_TEST_LANE": f"{lane}/{lanes}"},
+                    env=os.environ | {
+                        "WARBLER_TEST_LANE": f"{lane}/{lanes}", "WARBLER_TEST_MODULE": each.body.__module__,
+                    },
                 )  # fmt: skip
                 running.add(process)
                 said, _ = process.communicate()
