@@ -140,7 +140,8 @@ package final class PushService: @unchecked Sendable {
             let needsLoad = resting.removeValue(forKey: user) ?? false
             guard !isStopped else { return }
             if needsLoad { return load(user) }
-            for id in pushers(of: user) { pump(user, id) }
+            // The first may begin the next rest.
+            for id in pushers(of: user).shuffled() { pump(user, id) }
         }
     }
 
@@ -221,13 +222,12 @@ package final class PushService: @unchecked Sendable {
         // Or open again: then what has waited goes out.
         case .locked(let user): for id in pushers(of: user) { pump(user, id) }
         case .user(let user, .wishes):
-            guard sessions[user] != nil else { return }
-            sessions[user]?.counts = [:]
-            guard resting[user] == nil else { return load(user) }
-            let begun = threadNanoseconds()
-            guard let reader = try? reading.ownView().pushReader(user) else { return }
+            // Also while they rest: what is said from now on is judged by these.
+            guard sessions[user] != nil, let reader = try? reading.ownView().pushReader(user) else {
+                return
+            }
             sessions[user]?.reader = reader
-            charge(user, since: begun)
+            sessions[user]?.counts = [:]
         case .membership(let user, let room, let membership):
             guard sessions[user] != nil else { return }
             if membership == "invite" { invited[room, default: []].insert(user) }
