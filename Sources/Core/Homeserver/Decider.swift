@@ -28,7 +28,7 @@ package struct Decider<Store: KeyValueReader, Keys: KeyReader>: Sendable {
     /// Answers of commands under way.
     var answers: [CommandID: (answer: CommandAnswer, index: LogIndex)] = [:]
     /// Events under way, for redactions that follow at once.
-    var eventsUnderWay: [String: EventUnderWay] = [:]
+    var eventsUnderWay: [EventID: EventUnderWay] = [:]
     /// The last message taken of each partition's outbox, and the entry that it is in.
     var inbox: [PartitionID: (sequence: UInt64, index: LogIndex)] = [:]
     var recipients = Recipients()

@@ -100,6 +100,36 @@ struct RoomHeadTests {
         #expect(refused > 30)
     }
 
+    @Test("An event under way is not found by another spelling of its ID")
+    func spelling() throws {
+        var leader = try Leader(seed: 9)
+        let owner = RandomRoom.users[0]
+        func send(_ type: String, redacts: String? = nil) throws -> Decision {
+            let send = SendEvent(
+                roomID: RandomRoom.roomID,
+                sender: owner,
+                senderKeyID: RandomRoom.keyID(owner),
+                draft: EventIntent(
+                    type: type,
+                    stateKey: nil,
+                    content: Array("{}".utf8),
+                    redacts: redacts
+                )
+            )
+            return try leader.decide(.sendEvent(send))
+        }
+        _ = try leader.run(.createRoom(RandomRoom.creation(.v11)))
+        var found: String?
+        for _ in 0..<100 where found == nil {
+            guard case .append(_, .event(let id)) = try send("note") else { break }
+            if id.contains("K") { found = id }
+        }
+        let id = try #require(found)
+        let twin = id.map { $0 == "K" ? "\u{212A}" : String($0) }.joined()
+        let decisions = try [twin, id].map { try send("m.room.redaction", redacts: $0) }
+        #expect(decisions.map { if case .append = $0 { true } else { false } } == [false, true])
+    }
+
     @Test("A redacted name is not shown to whoever is invited next")
     func redactedName() throws {
         var leader = try Leader(seed: 9)

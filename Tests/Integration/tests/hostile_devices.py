@@ -115,6 +115,24 @@ def room_spellings(context):
     assert last["content"].get("body") == "said", last
 
 
+@test("hostile: another spelling neither claims an alias nor hides a room of a space", seconds=120)
+def name_spellings(context):
+    alice, mallory = people(context, "alice", "mallory")
+    rooms = (alice.create_room(preset="public_chat") for _ in range(200))
+    room = next(room for room in rooms if "K" in room)
+    own = mallory.create_room()
+    alias, twin = (f"#{letter}itchen:warbler.test" for letter in ("K", KELVIN))
+    alice.put(f"{API}/directory/room/{quote(alias)}", {"room_id": room})
+    mallory.put(f"{API}/directory/room/{quote(twin)}", {"room_id": own})
+    assert status(mallory.set_state, own, "m.room.canonical_alias", {"alias": alias, "alt_aliases": [twin]}) == 400
+
+    top, first = (alice.create_room(creation_content={"type": "m.space"}) for _ in range(2))
+    for space, child, order in ((top, first, "a"), (top, room, "b"), (first, room.replace("K", KELVIN), "a")):
+        alice.set_state(space, "m.space.child", {"via": ["warbler.test"], "order": order}, child)
+    shown = alice.get(f"/_matrix/client/v1/rooms/{quote(top)}/hierarchy")["rooms"]
+    assert [one["room_id"] for one in shown] == [top, first, room], shown
+
+
 @test("hostile: what is asked for in another spelling hides nothing", seconds=120)
 def wish_spellings(context):
     alice, mallory = people(context, "alice", "mallory")

@@ -60,7 +60,7 @@ extension Decider {
         // What was taken back a moment ago may still be in the rows.
         let redacted = Set(eventsUnderWay.values.compactMap(\.redacts))
         let isUnderWay = eventsUnderWay.contains {
-            $0.value.annotation == annotation && !redacted.contains($0.key)
+            $0.value.annotation == annotation && !redacted.contains($0.key.raw)
         }
         if isUnderWay { return duplicate }
         for event in try annotations(like: annotation, in: head.roomID) {

@@ -100,14 +100,14 @@ extension Decider {
         case .success(let sealed): event = sealed
         }
         head.advance(event, at: context.nextIndex)
-        var underWay = EventUnderWay(event, at: context.nextIndex)
+        var underWay = EventUnderWay(event, in: head.roomID, at: context.nextIndex)
         underWay.annotation = Annotation(
             event.relation,
             type: event.type,
             by: event.sender,
             content: draft.content
         )
-        eventsUnderWay[event.eventID] = underWay
+        eventsUnderWay[EventID(trusted: event.eventID)] = underWay
         var facts: [Fact] = [.eventAppended(EventAppended(roomID: head.roomID, event: event))]
         if event.type == "m.room.member", let member = event.stateKey, isLocal(member) {
             let position = StreamPosition(context.nextIndex, ordinal)

@@ -62,15 +62,18 @@ extension Decider {
 
     /// Who sent an event of the room, in its rows or under way, and which state key it set.
     func placed(_ eventID: String, in roomID: String) throws -> EventUnderWay? {
-        if let known = eventsUnderWay[eventID] { return known }
+        if let known = eventsUnderWay[EventID(trusted: eventID)] {
+            return known.roomID.sameBytes(as: roomID) ? known : nil
+        }
         guard let room = try rows.room(roomID), let event = try rows.event(eventID, in: room)?.event
         else { return nil }
-        return EventUnderWay(event, at: .zero)
+        return EventUnderWay(event, in: roomID, at: .zero)
     }
 }
 
 /// What a command may ask of an event whose row is not there yet.
 struct EventUnderWay: Sendable {
+    var roomID: String
     var sender: String
     var slot: StateSlot?
     var index: LogIndex
@@ -79,7 +82,8 @@ struct EventUnderWay: Sendable {
     /// Known of events under way only.
     var annotation: Annotation?
 
-    init(_ event: StoredEvent, at index: LogIndex) {
+    init(_ event: StoredEvent, in roomID: String, at index: LogIndex) {
+        self.roomID = roomID
         sender = event.sender
         slot = event.stateKey.map { StateSlot(event.type, $0) }
         self.index = index

@@ -58,9 +58,10 @@ extension Call {
         }
         let before = try JSONValue(parsing: state)
         var content = before
-        if content["alias"]?.string == alias { content["alias"] = nil }
+        func isIt(_ value: JSONValue?) -> Bool { value?.string?.sameBytes(as: alias) == true }
+        if isIt(content["alias"]) { content["alias"] = nil }
         if let others = content["alt_aliases"]?.elements {
-            content["alt_aliases"] = .array(others.filter { $0.string != alias })
+            content["alt_aliases"] = .array(others.filter { !isIt($0) })
         }
         guard content != before else { return }
         do throws(MatrixError) {

@@ -161,7 +161,7 @@ extension Call {
         guard aliases.count <= 100 else {
             throw MatrixError.invalidParam("At most 100 aliases")
         }
-        for text in Set(aliases) {
+        for text in aliases {
             guard let alias = RoomAlias(text) else {
                 throw MatrixError.invalidParam("This is no room alias")
             }

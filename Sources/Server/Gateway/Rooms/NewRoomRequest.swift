@@ -166,7 +166,7 @@ struct NewRoomRequest: Sendable {
     ) throws(MatrixError) {
         var aliases = try content.texts("alt_aliases") ?? []
         if let alias = try content.text("alias"), !alias.isEmpty { aliases.append(alias) }
-        guard aliases.allSatisfy({ $0 == known }) else {
+        guard aliases.allSatisfy({ known?.sameBytes(as: $0) == true }) else {
             throw MatrixError(.badAlias, "The alias does not point to this room")
         }
     }

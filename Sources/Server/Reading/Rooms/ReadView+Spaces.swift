@@ -77,7 +77,7 @@ extension ReadView {
             let skipped = try offset(request.from)
             let limit = max(1, min(request.limit ?? Self.hierarchyPageMax, Self.hierarchyPageMax))
             var waiting = [(roomID: roomID, depth: 0)]
-            var seen: Set<String> = []
+            var seen: Set<RoomID> = []
             var shown = 0
             var passed = 0
             var writer = JSONWriter(reserving: 16_384)
@@ -85,7 +85,7 @@ extension ReadView {
             writer.key("rooms")
             writer.beginArray()
             while let (id, depth) = waiting.popLast(), seen.count < Self.hierarchyRoomsMax {
-                guard seen.insert(id).inserted else { continue }
+                guard seen.insert(RoomID(trusted: id)).inserted else { continue }
                 guard let room = try portrait(of: id), try mayKnow(of: room, requester.userID)
                 else {
                     guard depth > 0 else {
