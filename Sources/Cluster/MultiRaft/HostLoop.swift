@@ -28,15 +28,13 @@ package struct NodeTime: Sendable {
 
 /// Owns the replicas of a host and runs their turns, one pass at a time. A thread and a simulator both
 /// run this; it has no opinion about Matrix or Raft (architecture 2.4).
-struct HostLoop<Store: KeyValueStore, Keys: KeyReader> {
-    typealias Turn = HostTurn<Store, Store, Keys>
-
+struct HostLoop {
     enum Item: Sendable {
         case input(HostInput)
         /// What nodes promised each other has changed.
         case support(NodeSupport)
         /// Something done to the turn between two passes.
-        case control(@Sendable (inout Turn) -> Void)
+        case control(@Sendable (inout HostTurn) -> Void)
         case stop
     }
 
@@ -48,7 +46,7 @@ struct HostLoop<Store: KeyValueStore, Keys: KeyReader> {
         let send: @Sendable (HostOutput) -> Void
         /// Told the clock of each turn, before its rows can be read.
         let observe: @Sendable (HybridTimestamp) -> Void
-        let rows: Store
+        let rows: any KeyValueStore
         /// Random bytes from the kernel.
         let entropy: @Sendable (Int) -> [UInt8]
         /// Told since when a partition's rows may lack something, by the clock of `NodeTime.monotonic`.
@@ -60,12 +58,12 @@ struct HostLoop<Store: KeyValueStore, Keys: KeyReader> {
     }
 
     /// Makes a replica that was called for, with the rows that its log begins with.
-    typealias Making = @Sendable (Newcomers.Replica) throws -> (Turn.Replica, rows: WriteBatch)
+    typealias Making = @Sendable (Newcomers.Replica) throws -> (PartitionReplica, rows: WriteBatch)
 
     private let effects: Effects
     private let time: NodeTime
     private let make: Making
-    private var turn: Turn
+    private var turn: HostTurn
     private var pace: TickPace
     private var pulses = PulseTimes()
     private var wantsTurn = false
@@ -77,7 +75,7 @@ struct HostLoop<Store: KeyValueStore, Keys: KeyReader> {
     private var entries = 0
     private var wasQuick = true
 
-    init(_ turn: Turn, _ effects: Effects, _ time: NodeTime, make: @escaping Making) {
+    init(_ turn: HostTurn, _ effects: Effects, _ time: NodeTime, make: @escaping Making) {
         self.turn = turn
         self.make = make
         self.effects = effects

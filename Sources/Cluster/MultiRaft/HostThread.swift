@@ -6,18 +6,16 @@ import Threads
 /// Runs a host's loop, one pass at a time: on a thread of its own, or where news came in while that sleeps.
 ///
 /// `@unchecked Sendable`: the loop is touched by the owner of the inbox only, or by who has borrowed its work.
-final class HostThread<Store: KeyValueStore, Keys: KeyReader>: @unchecked Sendable {
-    typealias Loop = HostLoop<Store, Keys>
-
-    let inbox = Inbox<Loop.Item>()
+final class HostThread: @unchecked Sendable {
+    let inbox = Inbox<HostLoop.Item>()
     private let failed: @Sendable (any Error) -> Void
     private let thread = HeldThread()
-    private var loop: Loop!
+    private var loop: HostLoop!
 
     init(failed: @escaping @Sendable (any Error) -> Void) { self.failed = failed }
 
     /// - Parameter loop: made on the thread.
-    func start(_ loop: @escaping @Sendable () -> Loop) {
+    func start(_ loop: @escaping @Sendable () -> HostLoop) {
         thread.start { [self] in
             self.loop = loop()
             run()
@@ -30,14 +28,14 @@ final class HostThread<Store: KeyValueStore, Keys: KeyReader>: @unchecked Sendab
     }
 
     /// Takes news from a thread that has the time for a pass.
-    func bring(_ item: Loop.Item) {
+    func bring(_ item: HostLoop.Item) {
         guard inbox.putOrBorrow(item) else { return }
         if !pass([item]) { inbox.close() }
         inbox.giveBack(due: loop.due, lends: loop.isCalm)
     }
 
     private func run() {
-        var items: [Loop.Item] = []
+        var items: [HostLoop.Item] = []
         while inbox.take(into: &items, until: loop.due, lends: loop.isCalm) {
             // Somebody else may have done what it was woken for.
             if items.isEmpty, loop.due > monotonicNanoseconds() { continue }
@@ -47,7 +45,7 @@ final class HostThread<Store: KeyValueStore, Keys: KeyReader>: @unchecked Sendab
     }
 
     /// False when this was the last.
-    private func pass(_ items: [Loop.Item]) -> Bool {
+    private func pass(_ items: [HostLoop.Item]) -> Bool {
         do { return try loop.pass(items) } catch {
             failed(error)
             return false

@@ -12,7 +12,7 @@ import Synchronization
 package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
     private struct State: Sendable {
         var ring: ClusterRing
-        var rows: StateReader<Store>
+        var rows: StateReader
         var known: [UInt64: KeyLookup] = [:]
         var signer: SigningKey?
         /// Counts calls of `forget`: what was read before one is not remembered after it.
@@ -36,7 +36,7 @@ package final class KeyDirectory<Store: KeyValueReader>: KeyReader, Sendable {
         }
     }
 
-    private var rows: StateReader<Store> { state.withLock { $0.rows } }
+    private var rows: StateReader { state.withLock { $0.rows } }
 
     /// After a change of the cluster's ring: new keys are wrapped under its newest epoch in use. An
     /// older generation than the one here is ignored: two changes may arrive the wrong way round.

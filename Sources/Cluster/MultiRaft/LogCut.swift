@@ -12,12 +12,12 @@ import Threads
 /// All logs but the key partition's, cut at one clock: one consistent state (architecture 2.7).
 package struct LogCut<View: KeyValueReader>: Sendable {
     package private(set) var clock: HybridTimestamp
-    let logs: [PartitionID: MessageLog<View>]
+    let logs: [PartitionID: MessageLog]
     private(set) var ends: [PartitionID: LogIndex]
 
     /// - Parameter applied: What lies behind may still be replaced.
     fileprivate init(
-        _ logs: [PartitionID: MessageLog<View>],
+        _ logs: [PartitionID: MessageLog],
         at clock: HybridTimestamp,
         applied: [PartitionID: LogIndex]?
     ) throws {
@@ -115,8 +115,7 @@ package struct LogCut<View: KeyValueReader>: Sendable {
     }
 
     /// The last record up to the clock. Clocks never go back in a log.
-    private static func end(of log: MessageLog<View>, at clock: HybridTimestamp) throws -> LogIndex
-    {
+    private static func end(of log: MessageLog, at clock: HybridTimestamp) throws -> LogIndex {
         // Also where a record before it is damaged.
         guard log.tail.clock > clock else { return log.lastIndex }
         var (low, high) = (log.firstIndex.previous, log.lastIndex)
@@ -188,7 +187,7 @@ extension Node {
         let view = logStore.view()
         var settings = MessageLogSettings()
         settings.recoveryRecords = 1
-        var logs: [PartitionID: MessageLog<Store.View>] = [:]
+        var logs: [PartitionID: MessageLog] = [:]
         for id in partitions {
             logs[id] = try MessageLog.recover(id, from: view, mark: nil, settings: settings).log
         }

@@ -23,7 +23,7 @@ package struct LogRecovery<Log: KeyValueReader, Rows: KeyValueReader>: Sendable 
         self.mark = mark
     }
 
-    package func recover(_ partition: PartitionID) throws -> RecoveredLog<Log> {
+    package func recover(_ partition: PartitionID) throws -> RecoveredLog {
         try MessageLog.recover(
             partition,
             from: log,
@@ -51,7 +51,7 @@ package struct LogRecovery<Log: KeyValueReader, Rows: KeyValueReader>: Sendable 
     }
 
     /// Nil where there are no rows of this layout.
-    private func reader(_ partition: PartitionID) throws -> StateReader<Rows>? {
+    private func reader(_ partition: PartitionID) throws -> StateReader? {
         let generations = try RowGenerations(of: partition, in: rows)
         guard let generation = generations.generation(of: layout) else { return nil }
         return StateReader(RowSpace(partition, generation), rows)
@@ -59,7 +59,7 @@ package struct LogRecovery<Log: KeyValueReader, Rows: KeyValueReader>: Sendable 
 
     /// The partitions of which something is stored or was promised, in order.
     package func partitions() throws -> [PartitionID] {
-        let stored = try MessageLog<Log>.partitions(in: log)
+        let stored = try MessageLog.partitions(in: log)
         return Set(stored + (mark?.entries.map(\.partition) ?? [])).sorted()
     }
 
@@ -132,7 +132,7 @@ package struct LogRecovery<Log: KeyValueReader, Rows: KeyValueReader>: Sendable 
     /// Whether a node must not go on with this log: its end was lost, or its rows must still be folded across
     /// a damaged record that nobody else has. Behind a damaged record, nothing vouches for the end either:
     /// where others have it, none is better than a wrong one.
-    package func stops(_ found: RecoveredLog<Log>) throws -> Bool {
+    package func stops(_ found: RecoveredLog) throws -> Bool {
         let partition = found.log.partition
         switch found.verdict {
         case .clean: return false

@@ -75,7 +75,7 @@ extension Node {
 
     /// A ring of another cluster opens nothing here, and would be told to its members as this
     /// one's.
-    func checkRing(against log: MessageLog<Store>?) throws {
+    func checkRing(against log: MessageLog?) throws {
         // Where the record cannot be read, the log's own verdict says so.
         guard let log, let group = try? ReplicaGroup(beginning: log) else { return }
         let (cluster, ring) = (group.incarnation.cluster, ClusterID(bytes: keys.ring.clusterID))

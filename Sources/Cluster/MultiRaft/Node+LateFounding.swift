@@ -11,9 +11,9 @@ extension Node {
     /// The audit partition's first log and the rows that store it. Nil where it ever had one here, and where the control
     /// plane's cannot be read: then it is lost like any other.
     func lateAuditLog(
-        beside logs: [PartitionID: RecoveredLog<Store>],
+        beside logs: [PartitionID: RecoveredLog],
         _ recovery: LogRecovery<Store, Store>
-    ) throws -> (log: MessageLog<Store>, rows: WriteBatch)? {
+    ) throws -> (log: MessageLog, rows: WriteBatch)? {
         // Where the mark or rows know of a replica, its empty log is not among these.
         guard settings.predatesAudit, var log = logs[.audit]?.log, log.isUnclaimed,
             let control = logs[.control]?.log, !control.isUnclaimed
@@ -43,7 +43,7 @@ extension Node {
         return (log, rows)
     }
 
-    private static func withoutFacts(_ log: MessageLog<Store>) throws -> [LogEntry] {
+    private static func withoutFacts(_ log: MessageLog) throws -> [LogEntry] {
         var clock = HybridTimestamp.zero
         return try stride(from: 1, through: log.lastIndex.raw, by: 1).map { index in
             let entry = try log.record(at: LogIndex(index)).entry

@@ -101,7 +101,7 @@ extension Node {
         of newcomer: Newcomers.Replica,
         _ bounds: MessageLogSettings,
         into rows: inout WriteBatch
-    ) throws -> MessageLog<Store>? {
+    ) throws -> MessageLog? {
         guard settings.isSeeded, ![.keys, .audit].contains(newcomer.partition) else { return nil }
         // What any replica wrote has a later life: only a seed is adopted, and once.
         let seed = ReplicaID(of: newcomer.id.node)
@@ -128,7 +128,7 @@ extension Node {
     /// once it has caught up.
     func makeReplica(
         _ newcomer: Newcomers.Replica
-    ) throws -> (PartitionReplica<Store, Store, Keys>, rows: WriteBatch) {
+    ) throws -> (PartitionReplica, rows: WriteBatch) {
         let partition = newcomer.partition
         let space = try placeRows([partition], isBeginning: true) { _ in }[partition]
         shared.spaces.use(space)

@@ -93,14 +93,14 @@ package final class Node<Store: KeyValueStore>: Sendable {
     package let logStore: Store
     let stateStore: Store
     let settings: NodeSettings
-    let host: HostThread<Store, Keys>
+    let host: HostThread
     let storage: StorageThread
     let liveness: LivenessThread
     let shared: NodeShared
     package let time: NodeTime
     let writeMark: @Sendable ([MarkEntry]) throws -> Void
     let send: @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void
-    private let effects: HostLoop<Store, Keys>.Effects
+    private let effects: HostLoop.Effects
     private let livenessEffects: LivenessLoop.Effects
 
     /// - Parameters:
@@ -332,7 +332,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
 
     /// What a start found on the disks and goes on with.
     struct StoredNode {
-        fileprivate var logs: [PartitionID: RecoveredLog<Store>]
+        fileprivate var logs: [PartitionID: RecoveredLog]
         let findings: [LogFinding]
         /// Replicas to be made anew.
         let awaited: AwaitedReplicas
@@ -380,8 +380,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
         return stored
     }
 
-    func loop(floor: HybridTimestamp) -> HostLoop<Store, Keys> {
-        let turn = HostLoop<Store, Keys>.Turn(
+    func loop(floor: HybridTimestamp) -> HostLoop {
+        let turn = HostTurn(
             settings: settings.host,
             floor: floor,
             numbers: shared.hostNumbers
@@ -446,13 +446,13 @@ package final class Node<Store: KeyValueStore>: Sendable {
     private func recover(
         _ mark: Mark?
     ) throws -> (
-        logs: [PartitionID: RecoveredLog<Store>], findings: [LogFinding], awaited: AwaitedReplicas,
-        late: (log: MessageLog<Store>, rows: WriteBatch)?
+        logs: [PartitionID: RecoveredLog], findings: [LogFinding], awaited: AwaitedReplicas,
+        late: (log: MessageLog, rows: WriteBatch)?
     ) {
         var recovery = LogRecovery(log: logStore, rows: stateStore, mark: mark)
         recovery.settings.cacheBytesMax = NodeBounds.logCacheBytes
         recovery.layout = settings.layout
-        var logs: [PartitionID: RecoveredLog<Store>] = [:]
+        var logs: [PartitionID: RecoveredLog] = [:]
         var findings: [LogFinding] = []
         var lost: [LogFinding] = []
         var left: UInt64 = 0
@@ -487,7 +487,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     }
 
     /// The first start of a node founds a cluster: its own, until others join.
-    private func foundCluster(_ logs: inout [PartitionID: RecoveredLog<Store>]) throws {
+    private func foundCluster(_ logs: inout [PartitionID: RecoveredLog]) throws {
         let clock = HybridTimestamp(milliseconds: time.wall())
         var founding = Founding(
             ClusterID(bytes: keys.ring.clusterID),
@@ -501,8 +501,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
         try writeMark(founding.marks)
     }
 
-    var maker: ReplicaMaker<Store, Store, Keys> {
-        var maker = ReplicaMaker<Store, Store, Keys>(
+    var maker: ReplicaMaker {
+        var maker = ReplicaMaker(
             map: map,
             rows: stateStore,
             in: shared.spaces,
@@ -528,8 +528,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
     }
 
     private func open(
-        _ recovered: RecoveredLog<Store>,
-        _ maker: ReplicaMaker<Store, Store, Keys>
+        _ recovered: RecoveredLog,
+        _ maker: ReplicaMaker
     ) throws {
         let replica = try maker.replica(of: recovered.log, seed: shared.random(32))
         shared.setApplied(replica.id, replica.applied)
@@ -552,11 +552,11 @@ package final class Node<Store: KeyValueStore>: Sendable {
     package func cluster() -> ClusterPicture? { look { $0.clusterPicture() } ?? nil }
 
     private func look<Found: Sendable>(
-        _ body: @escaping @Sendable (inout HostLoop<Store, Keys>.Turn) -> Found
+        _ body: @escaping @Sendable (inout HostTurn) -> Found
     ) -> Found? {
         let done = Semaphore()
         let found = Mutex<Found?>(nil)
-        let look: @Sendable (inout HostLoop<Store, Keys>.Turn) -> Void = { turn in
+        let look: @Sendable (inout HostTurn) -> Void = { turn in
             let picture = body(&turn)
             found.withLock { $0 = picture }
             done.signal()

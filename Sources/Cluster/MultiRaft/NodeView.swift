@@ -24,7 +24,7 @@ package struct NodeView<View: KeyValueReader>: Sendable {
         self.positions = positions
     }
 
-    package func reader(_ partition: PartitionID) -> StateReader<ServedRows<View>> {
+    package func reader(_ partition: PartitionID) -> StateReader {
         StateReader(spaces[partition], store)
     }
 

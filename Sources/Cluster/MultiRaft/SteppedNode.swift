@@ -11,11 +11,11 @@ package import Primitives
 package final class SteppedNode<Store: KeyValueStore> {
     package let node: Node<Store>
     package let findings: [LogFinding]
-    private var host: HostLoop<Store, Node<Store>.Keys>
+    private var host: HostLoop
     private var storage = StorageOrder()
     private var liveness: LivenessLoop
     private var heard: [LivenessInput] = []
-    private var items: [HostLoop<Store, Node<Store>.Keys>.Item] = []
+    private var items: [HostLoop.Item] = []
     private var batches: [LogBatch] = []
 
     /// Recovers what is stored and opens a replica of every partition.

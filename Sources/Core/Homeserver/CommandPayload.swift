@@ -33,11 +33,11 @@ package protocol CommandPayload: Versioned {
     var bytesRecorded: Int { get }
 
     /// What its line in the record says of it, such as what was before and after. Nothing personal.
-    func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail]
+    func auditDetails(in decider: Decider) throws -> [AuditDetail]
 
     /// Decides against the leader's state. Facts it returns are taken as appended.
-    func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision
 }
@@ -49,5 +49,5 @@ extension CommandPayload {
     package var relieves: Bool { false }
     package var largestContent: Int { 0 }
     package var bytesRecorded: Int { largestContent + Command.bytesAround }
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] { [] }
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] { [] }
 }

@@ -1,5 +1,5 @@
 import Encryption
-package import KeyValue
+import KeyValue
 package import Keyspace
 package import MatrixModel
 import MatrixRules
@@ -8,13 +8,13 @@ package import Projections
 
 /// Decides the commands of one partition on its leader (architecture 2.2). Holds what is decided
 /// and not yet applied beside the rows; a replica that stops leading throws it away.
-package struct Decider<Store: KeyValueReader, Keys: KeyReader>: Sendable {
+package struct Decider: Sendable {
     package let partition: PartitionID
     package let map: PartitionMap
     package let server: ServerName
     /// What the leader reads of its own rows.
-    package let rows: StateReader<Store>
-    let keys: Keys
+    package let rows: StateReader
+    let keys: any KeyReader
     /// Nil until the server's signing key is there.
     private var builder: EventBuilder?
     package var random: RandomStream
@@ -53,8 +53,8 @@ package struct Decider<Store: KeyValueReader, Keys: KeyReader>: Sendable {
         partition: PartitionID,
         map: PartitionMap,
         server: ServerName,
-        rows: StateReader<Store>,
-        keys: Keys,
+        rows: StateReader,
+        keys: any KeyReader,
         random: RandomStream
     ) {
         self.partition = partition

@@ -16,7 +16,7 @@ package protocol FactPayload: Versioned {
 
     /// Changes the partition's rows. Cannot refuse, causes nothing outside, opens and seals
     /// nothing; sees rows and what was folded before, never a clock.
-    func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws
+    func fold(into rows: inout RowFolder, at place: FactPlace) throws
 }
 
 extension FactPayload {

@@ -6,7 +6,7 @@ package import Projections
 
 /// Folds the facts of one partition into rows (architecture 2.1, 2.2). The same facts give the same
 /// rows on every replica: each kind says in its own file what it does to them (`FactPayload.fold`).
-package struct RowFolder<Store: KeyValueReader>: Sendable {
+package struct RowFolder: Sendable {
     package let keys: StateKeys
     /// Rows that are not in the store yet.
     package internal(set) var batch = RowBatch()
@@ -32,11 +32,11 @@ package struct RowFolder<Store: KeyValueReader>: Sendable {
     /// For how many threads readers have receipts, as far as that was counted.
     var threadCounts: [RowPrefix<ReceiptRow>: Int] = [:]
 
-    let store: Store
+    let store: any KeyValueReader
 
     /// - Parameter applied: Where the rows in the store are: an entry without a clock of its own
     ///   takes the one before, whether or not the process that folded that one still runs.
-    package init(space: RowSpace, store: Store, applied: AppliedRow? = nil) {
+    package init(space: RowSpace, store: any KeyValueReader, applied: AppliedRow? = nil) {
         self.store = store
         self.applied = applied
         keys = StateKeys(space)

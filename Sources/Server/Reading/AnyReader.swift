@@ -1,11 +1,11 @@
 import Homeserver
 package import KeyValue
-package import Projections
+import Projections
 
 /// Any store's reader. Reading is written for this one type, so that neither it nor the gateway
 /// has a type parameter on everything, and calls between the two are plain calls: what is generic
 /// here costs one indirect call per read of the store, not unspecialised code on the way there.
-package struct AnyReader: KeyValueReader {
+package final class AnyReader: KeyValueReader {
     private let base: any KeyValueReader
     /// Hears of rows that are not what was written: the store cannot be trusted any more.
     private let damaged: @Sendable (StoreError) -> Void
@@ -51,10 +51,7 @@ package struct AnyReader: KeyValueReader {
     }
 }
 
-/// One partition's rows as this node has them.
-package typealias NodeRows = StateReader<AnyReader>
-
-extension NodeRows {
+extension StateReader {
     /// Rows with `lower ≤ key < upper`. `body` returns false to stop; what it throws is thrown on.
     func scan(
         from lower: [UInt8],

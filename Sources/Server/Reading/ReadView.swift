@@ -16,8 +16,8 @@ package struct ReadView: Sendable {
     var opener: EventOpener { service.renderer.opener }
     var served: [PartitionID] { store.served }
 
-    func reader(_ partition: PartitionID) -> NodeRows { store.reader(partition) }
-    func home(of id: String) -> NodeRows { store.home(of: id) }
+    func reader(_ partition: PartitionID) -> StateReader { store.reader(partition) }
+    func home(of id: String) -> StateReader { store.home(of: id) }
     func applied(_ partition: PartitionID) -> LogIndex { store.applied(partition) }
 
     func now() -> UInt64 { service.now() }

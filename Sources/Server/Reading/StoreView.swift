@@ -29,7 +29,9 @@ package struct StoreView: Sendable {
         positions = applied
     }
 
-    package func reader(_ partition: PartitionID) -> NodeRows { NodeRows(spaces[partition], store) }
+    package func reader(_ partition: PartitionID) -> StateReader {
+        StateReader(spaces[partition], store)
+    }
 
     /// Those that what is gathered from everywhere can be gathered from.
     var served: [PartitionID] {
@@ -37,7 +39,7 @@ package struct StoreView: Sendable {
     }
 
     /// The partition of a room, a user or an alias.
-    package func home(of id: String) -> NodeRows { reader(map.partition(of: id)) }
+    package func home(of id: String) -> StateReader { reader(map.partition(of: id)) }
 
     func applied(_ partition: PartitionID) -> LogIndex { positions(partition) }
 

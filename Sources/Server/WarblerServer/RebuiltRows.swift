@@ -13,7 +13,7 @@ struct RebuiltRows {
 
     private let store: RocksKeyValueStore
     private let spaces: RowSpaces
-    private var folders: [PartitionID: RowFolder<RocksKeyValueStore>] = [:]
+    private var folders: [PartitionID: RowFolder] = [:]
     private(set) var entries: UInt64 = 0
 
     /// - Parameter spaces: Where the live rows are, for keys must be the same.
@@ -46,7 +46,7 @@ struct RebuiltRows {
         folders[partition] = folder
     }
 
-    private func write(_ folder: inout RowFolder<RocksKeyValueStore>) throws {
+    private func write(_ folder: inout RowFolder) throws {
         try store.write(folder.takeBatch().0, sync: false)
         folder.written()
     }
@@ -84,7 +84,7 @@ struct RebuiltRows {
         }
     }
 
-    func reader(_ partition: PartitionID) -> StateReader<RocksKeyValueStore> {
+    func reader(_ partition: PartitionID) -> StateReader {
         StateReader(spaces[partition], store)
     }
 

@@ -7,7 +7,7 @@ extension MessageLog {
     package static func begin(
         _ partition: PartitionID,
         as replica: ReplicaID,
-        in store: Store,
+        in store: any KeyValueReader,
         settings: MessageLogSettings = MessageLogSettings(),
         into batch: inout WriteBatch
     ) -> MessageLog {

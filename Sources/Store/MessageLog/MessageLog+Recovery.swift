@@ -3,8 +3,8 @@ package import KeyValue
 package import Primitives
 
 /// A log as a node finds it at start.
-package struct RecoveredLog<Store: KeyValueReader>: Sendable {
-    package var log: MessageLog<Store>
+package struct RecoveredLog: Sendable {
+    package var log: MessageLog
     package let verdict: MarkVerdict
 }
 
@@ -18,11 +18,11 @@ extension MessageLog {
     /// - Throws: `LogError.store` only: damage becomes a verdict.
     package static func recover(
         _ partition: PartitionID,
-        from store: Store,
+        from store: any KeyValueReader,
         mark: MarkEntry?,
         applied: LogIndex = .zero,
         settings: MessageLogSettings = MessageLogSettings()
-    ) throws(LogError) -> RecoveredLog<Store> {
+    ) throws(LogError) -> RecoveredLog {
         var trouble: String?
         let meta = try MetaRows(partition, store, &trouble)
         var log = MessageLog(
@@ -57,7 +57,7 @@ extension MessageLog {
     }
 
     /// Every partition that has rows in the store, in order.
-    package static func partitions(in store: Store) throws(LogError) -> [PartitionID] {
+    package static func partitions(in store: any KeyValueReader) throws(LogError) -> [PartitionID] {
         var found: [PartitionID] = []
         for family in [LogFamilies.meta, LogFamilies.records] {
             var lower: [UInt8] = [0, 0]
@@ -73,7 +73,7 @@ extension MessageLog {
     private static func first(
         in family: ColumnFamily,
         from lower: [UInt8],
-        of store: Store
+        of store: any KeyValueReader
     ) throws(LogError) -> PartitionID? {
         var found: PartitionID?
         do throws(StoreError) {

@@ -17,9 +17,9 @@ package struct MessageLogSettings: Sendable {
 /// storage thread, and are visible here at once; `markDurable` says when the disk has them, and
 /// only then may a promise that rests on them leave. A batch that was built must be written, in
 /// order: after a failed write the value is worthless.
-package struct MessageLog<Store: KeyValueReader>: Sendable {
+package struct MessageLog: Sendable {
     package let partition: PartitionID
-    let store: Store
+    let store: any KeyValueReader
     let settings: MessageLogSettings
     /// The last record before the log: `firstIndex` is the one after.
     package internal(set) var base: LogTail
@@ -41,7 +41,7 @@ package struct MessageLog<Store: KeyValueReader>: Sendable {
 
     init(
         partition: PartitionID,
-        store: Store,
+        store: any KeyValueReader,
         settings: MessageLogSettings,
         base: LogTail,
         tail: LogTail,

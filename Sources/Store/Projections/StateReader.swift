@@ -3,11 +3,11 @@ package import Keyspace
 package import Primitives
 
 /// Reads one partition's rows from a store or a view of it. Cheap to make; holds no rows.
-package struct StateReader<Store: KeyValueReader>: Sendable {
+package struct StateReader: Sendable {
     package let keys: StateKeys
-    package let store: Store
+    package let store: any KeyValueReader
 
-    package init(_ space: RowSpace, _ store: Store) {
+    package init(_ space: RowSpace, _ store: any KeyValueReader) {
         self.store = store
         keys = StateKeys(space)
     }

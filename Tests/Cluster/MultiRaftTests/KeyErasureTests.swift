@@ -606,7 +606,7 @@ struct KeyErasureTests {
         let mark = try #require(world.memory.mark.found)
         node.stop()
         var pruned = 0
-        for partition in try MessageLog<MemoryKeyValueStore>.partitions(in: world.memory.log) {
+        for partition in try MessageLog.partitions(in: world.memory.log) {
             var log = try MessageLog.recover(partition, from: world.memory.log, mark: nil).log
             guard !log.isEmpty else { continue }
             var batch = WriteBatch()

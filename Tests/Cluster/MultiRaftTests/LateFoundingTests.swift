@@ -11,7 +11,7 @@ import Testing
 
 @Suite("Disks from before the audit partition")
 struct LateFoundingTests {
-    private typealias Log = MessageLog<GrowingCluster.Store>
+    private typealias Log = MessageLog
 
     /// Stops a node, and leaves nothing of the partition in its databases.
     private func strip(_ number: UInt32, of cluster: GrowingCluster, mark: Bool = true) throws {

@@ -113,7 +113,7 @@ struct LossTests {
     func anyRecord() async throws {
         let (first, _, _) = try await prepared()
         var places: [(PartitionID, UInt64)] = []
-        for partition in try MessageLog<MemoryKeyValueStore>.partitions(in: first.log) {
+        for partition in try MessageLog.partitions(in: first.log) {
             let last = try first.recovery().recover(partition).log.lastIndex.raw
             places += (1..<last).map { (partition, $0) }
         }

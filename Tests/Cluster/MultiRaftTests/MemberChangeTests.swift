@@ -9,7 +9,7 @@ import Testing
 /// What the simulator found about members that change, and what was reasoned out before it could.
 @Suite("Changes of members")
 struct MemberChangeTests {
-    private typealias Log = MessageLog<GrowingCluster.Store>
+    private typealias Log = MessageLog
 
     @Test("A change of members is recorded past all that was closed before it")
     func closedTimes() throws {

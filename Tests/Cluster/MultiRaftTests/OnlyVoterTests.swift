@@ -7,7 +7,7 @@ import Testing
 /// Of two nodes, one votes. Nobody else can take its replicas in, so it must not wait for that.
 @Suite("The only node that votes")
 struct OnlyVoterTests {
-    private typealias Log = MessageLog<GrowingCluster.Store>
+    private typealias Log = MessageLog
 
     /// The founder votes, and 2 learns. The copy is of the founder's disks, a while ago.
     private func pair() throws -> (cluster: GrowingCluster, copy: GrowingCluster.DiskCopy) {

@@ -14,11 +14,11 @@ import Testing
 /// One host's turns over one partition, with the disk and the clock in the test's hand.
 struct TurnWorld {
     typealias Keys = KeyDirectory<MemoryKeyValueStore>
-    typealias Turn = HostTurn<MemoryKeyValueStore, MemoryKeyValueStore, Keys>
+    typealias Turn = HostTurn
 
     static let partition = PartitionID(1)
     let memory = MemoryNode()
-    let maker: ReplicaMaker<MemoryKeyValueStore, MemoryKeyValueStore, Keys>
+    let maker: ReplicaMaker
     var turn = Turn()
     /// Handed to the disk and not written yet.
     var unwritten: [LogBatch] = []
@@ -36,7 +36,7 @@ struct TurnWorld {
         try founding.begin(&log, voters: voters.map { ReplicaID($0) })
         try memory.log.write(founding.rows, sync: true)
         log.markDurable(log.tail)
-        var maker = ReplicaMaker<MemoryKeyValueStore, MemoryKeyValueStore, Keys>(
+        var maker = ReplicaMaker(
             map: PartitionMap(count: 1),
             rows: memory.state,
             keys: Keys(store: memory.state, ring: memory.ring),

@@ -11,11 +11,11 @@ struct NodeRows {
     let map: PartitionMap
     let store: MemoryKeyValueStore
 
-    func reader(_ partition: PartitionID) -> StateReader<MemoryKeyValueStore> {
+    func reader(_ partition: PartitionID) -> StateReader {
         StateReader(.first(of: partition), store)
     }
 
-    func home(of id: String) -> StateReader<MemoryKeyValueStore> {
+    func home(of id: String) -> StateReader {
         reader(map.partition(of: id))
     }
 }

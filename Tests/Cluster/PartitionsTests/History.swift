@@ -106,7 +106,7 @@ private struct Cut {
     let map: PartitionMap
     let partitions: [PartitionID]
     let store = Store(families: [.state], durability: .noWAL())
-    private var folders: [PartitionID: RowFolder<Store>] = [:]
+    private var folders: [PartitionID: RowFolder] = [:]
 
     init(_ map: PartitionMap, _ partitions: [PartitionID]) {
         self.map = map
@@ -127,7 +127,7 @@ private struct Cut {
         folders[record.partition]!.written()
     }
 
-    private func reader(_ partition: PartitionID) -> StateReader<Store> {
+    private func reader(_ partition: PartitionID) -> StateReader {
         StateReader(.first(of: partition), store)
     }
 

@@ -10,7 +10,7 @@ struct ReplicaLogTests {
     private static let partition = PartitionID(3)
 
     /// A log of ten records, the fifth of which is damaged.
-    private func damagedLog() throws -> MessageLog<MemoryKeyValueStore> {
+    private func damagedLog() throws -> MessageLog {
         let store = MemoryKeyValueStore(families: LogFamilies.all)
         var log = try MessageLog.recover(Self.partition, from: store, mark: nil).log
         var batch = WriteBatch()
@@ -33,7 +33,7 @@ struct ReplicaLogTests {
         return found.log
     }
 
-    private func replica(voters: [UInt64]) throws -> RaftNode<ReplicaLog<MemoryKeyValueStore>> {
+    private func replica(voters: [UInt64]) throws -> RaftNode<ReplicaLog> {
         let configuration = VoterConfiguration(voters: voters.map { ReplicaID($0) })
         return try RaftNode(
             settings: RaftSettings(id: ReplicaID(1), seed: 1),

@@ -97,7 +97,7 @@ struct TestCluster {
             root: SecretKey([UInt8](repeating: 7, count: 32)),
             milliseconds: 1
         ) { [UInt8](repeating: 9, count: $0) }
-        let maker = ReplicaMaker<TestHost.Store, TestHost.Store, KeyDirectory<TestHost.Store>>(
+        let maker = ReplicaMaker(
             map: map,
             rows: disks.state,
             keys: KeyDirectory(store: disks.state, ring: ring),

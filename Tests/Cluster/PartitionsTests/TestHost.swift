@@ -42,7 +42,7 @@ struct Disks {
 /// before any of them.
 struct TestHost {
     typealias Store = MemoryKeyValueStore
-    typealias Turn = HostTurn<Store, Store, KeyDirectory<Store>>
+    typealias Turn = HostTurn
 
     struct PowerCut: Error {}
     /// What was waited for never came.
@@ -102,7 +102,7 @@ struct TestHost {
         let ring = ClusterRing.create(root: root, milliseconds: 1) { count in
             [UInt8](repeating: 9, count: count)
         }
-        let maker = ReplicaMaker<Store, Store, KeyDirectory<Store>>(
+        let maker = ReplicaMaker(
             map: map,
             rows: disks.state,
             keys: KeyDirectory(store: disks.state, ring: ring),
@@ -125,7 +125,7 @@ struct TestHost {
     var partitions: [PartitionID] { [.control, .keys] + map.all }
 
     /// The log of every partition. New disks are founded first: that is one step too.
-    private func recoveredLogs() throws -> [MessageLog<Store>] {
+    private func recoveredLogs() throws -> [MessageLog] {
         var logs = try partitions.map {
             try MessageLog.recover($0, from: disks.log, mark: nil).log
         }
@@ -281,11 +281,11 @@ struct TestHost {
 
     // MARK: Looking
 
-    func reader(_ partition: PartitionID) -> StateReader<Store> {
+    func reader(_ partition: PartitionID) -> StateReader {
         StateReader(.first(of: partition), disks.state)
     }
 
-    func home(of id: String) -> StateReader<Store> { reader(map.partition(of: id)) }
+    func home(of id: String) -> StateReader { reader(map.partition(of: id)) }
 
     /// Turns until every message has reached its target and every partition has keys.
     mutating func settle() throws { try run { try $0.isSettled() } }

@@ -11,7 +11,7 @@ import Raft
 /// The log and the rows of production, over stores that lose what a disk may lose. Rows are flushed
 /// now and then only, so that a start finds older ones, with the members of that time.
 struct LogStorage: SimulatedStorage {
-    typealias Log = ReplicaLog<MemoryKeyValueStore>
+    typealias Log = ReplicaLog
 
     struct Write {
         var rows: WriteBatch
@@ -24,7 +24,7 @@ struct LogStorage: SimulatedStorage {
 
     private let log = MemoryKeyValueStore(families: LogFamilies.all)
     private let rows = MemoryKeyValueStore(families: [.state], durability: .noWAL())
-    private var folder: RowFolder<MemoryKeyValueStore>
+    private var folder: RowFolder
     private(set) var stored: (hardState: HardState, last: LogIndex)
     /// As the node's would be: one write behind the log.
     private var mark: MarkEntry

@@ -26,7 +26,7 @@ struct NumberedKeys: KeyReader {
 
 /// A partition's leader over rows in memory, without the log between: decides, folds, writes.
 struct Leader {
-    typealias Server = Decider<MemoryKeyValueStore, NumberedKeys>
+    typealias Server = Decider
 
     static let name = "t.example"
     static let partition = PartitionID(1)
@@ -34,7 +34,7 @@ struct Leader {
     let store = MemoryKeyValueStore(families: [.state], durability: .noWAL())
     private let partition: PartitionID
     private(set) var decider: Server
-    private var folder: RowFolder<MemoryKeyValueStore>
+    private var folder: RowFolder
     private var index = LogIndex.zero
     private var milliseconds: UInt64 = 1_700_000_000_000
     private var commands: UInt64 = 0
@@ -83,7 +83,7 @@ struct Leader {
         set { decider.limits = newValue }
     }
 
-    var reader: StateReader<MemoryKeyValueStore> {
+    var reader: StateReader {
         StateReader(.first(of: partition), store)
     }
 

@@ -122,7 +122,7 @@ struct Forger: ParsableCommand {
     }
 
     private func replace(
-        _ old: MessageLog<RocksKeyValueStore>,
+        _ old: MessageLog,
         by entries: [LogEntry],
         in store: RocksKeyValueStore
     ) throws {

@@ -80,7 +80,7 @@ final class WrittenLog {
     }
 
     private func record(
-        behind log: MessageLog<RocksKeyValueStore>,
+        behind log: MessageLog,
         _ number: Int,
         bytes: Int
     ) -> LogEntry {
@@ -97,7 +97,7 @@ final class WrittenLog {
     private func recovered(
         _ partition: PartitionID,
         from store: RocksKeyValueStore
-    ) throws -> MessageLog<RocksKeyValueStore> {
+    ) throws -> MessageLog {
         let promised = mark.expectation(for: partition)
         return try MessageLog.recover(partition, from: store, mark: promised).log
     }

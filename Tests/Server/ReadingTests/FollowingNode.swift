@@ -17,7 +17,7 @@ final class FollowingNode: @unchecked Sendable {
     private(set) var service: ReadService!
     private(set) var waiter: SyncWaiter!
     private let store = MemoryKeyValueStore(families: [.state])
-    private var folders: [PartitionID: RowFolder<MemoryKeyValueStore>] = [:]
+    private var folders: [PartitionID: RowFolder] = [:]
     private var applied: [PartitionID: LogIndex] = [:]
     private var timers: [@Sendable () -> Void] = []
     /// Whether leaders of other nodes answer it.

@@ -28,7 +28,7 @@ final class SyncWorld: @unchecked Sendable {
     private(set) var awaited: [PartitionID] = []
     /// Every entry of each partition: other nodes fold the same.
     private(set) var log: [PartitionID: [Entry]] = [:]
-    private var folders: [PartitionID: RowFolder<CountedRows<MemoryKeyValueStore>>] = [:]
+    private var folders: [PartitionID: RowFolder] = [:]
     private var applied: [PartitionID: LogIndex] = [:]
     private var secrets: [UInt64: KeyLookup] = [:]
     private var userKeys: [String: UInt64] = [:]

@@ -16,7 +16,7 @@ struct ExaminationTests {
         _ fixture: LogFixture,
         mark: MarkEntry?,
         applied: LogIndex = .zero
-    ) throws -> (RecoveredLog<MemoryKeyValueStore>, LogExamination) {
+    ) throws -> (RecoveredLog, LogExamination) {
         let recovered = try MessageLog.recover(
             fixture.partition,
             from: fixture.store,

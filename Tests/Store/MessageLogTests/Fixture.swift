@@ -7,7 +7,7 @@ import Primitives
 struct LogFixture {
     let store: MemoryKeyValueStore
     let partition: PartitionID
-    var log: MessageLog<MemoryKeyValueStore>
+    var log: MessageLog
     var verdict: MarkVerdict
 
     init(
@@ -30,7 +30,7 @@ struct LogFixture {
 
     /// One synced turn.
     mutating func turn(
-        _ change: (inout MessageLog<MemoryKeyValueStore>, inout WriteBatch) throws -> Void
+        _ change: (inout MessageLog, inout WriteBatch) throws -> Void
     )
         rethrows
     {

@@ -84,7 +84,7 @@ private struct History {
         marks.append(fixture.log.markEntry)
     }
 
-    func agree(_ log: MessageLog<MemoryKeyValueStore>) throws {
+    func agree(_ log: MessageLog) throws {
         #expect(log.firstIndex == LogIndex(base + 1) && log.lastIndex == LogIndex(last))
         if !model.isEmpty {
             let range = log.firstIndex..<log.lastIndex.next

@@ -24,7 +24,7 @@ package struct Founding: Sendable {
     ///
     /// - Parameter voters: Who the partition begins with; `replica` is the one whose log this is.
     package mutating func begin(
-        _ log: inout MessageLog<some KeyValueReader>,
+        _ log: inout MessageLog,
         as replica: ReplicaID = Founding.firstReplica,
         voters: [ReplicaID] = [Founding.firstReplica]
     ) throws {

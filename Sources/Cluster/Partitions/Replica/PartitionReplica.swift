@@ -1,5 +1,5 @@
 package import Homeserver
-package import KeyValue
+import KeyValue
 import Keyspace
 import MatrixModel
 import MessageLog
@@ -9,15 +9,11 @@ package import Raft
 
 /// One node's copy of one partition: Raft, the log, the leader's decisions and the rows, as one
 /// value that is stepped (architecture 2.4). It never waits: what it owes goes out with the turn.
-package struct PartitionReplica<
-    LogStore: KeyValueReader,
-    StateStore: KeyValueReader,
-    Keys: KeyReader
->: Sendable {
+package struct PartitionReplica: Sendable {
     package let id: PartitionID
-    package var raft: RaftNode<ReplicaLog<LogStore>>
-    package var decider: Decider<StateStore, Keys>
-    package var folder: RowFolder<StateStore>
+    package var raft: RaftNode<ReplicaLog>
+    package var decider: Decider
+    package var folder: RowFolder
     var clock: HybridClock
     /// To campaign once everything that is known to be committed is applied.
     private var candidacy = Candidacy.none
@@ -103,9 +99,9 @@ package struct PartitionReplica<
 
     package init(
         id: PartitionID,
-        raft: consuming RaftNode<ReplicaLog<LogStore>>,
-        decider: Decider<StateStore, Keys>,
-        folder: RowFolder<StateStore>,
+        raft: consuming RaftNode<ReplicaLog>,
+        decider: Decider,
+        folder: RowFolder,
         clock: HybridClock,
         applied: LogIndex,
         membersKnownFrom: LogIndex = .zero

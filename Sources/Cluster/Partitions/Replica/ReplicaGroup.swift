@@ -1,4 +1,4 @@
-package import KeyValue
+import KeyValue
 package import MessageLog
 package import Primitives
 package import Raft
@@ -81,7 +81,7 @@ package struct IncarnationBegun: Versioned {
 
 extension ReplicaGroup {
     /// The group that a log begins with; nil for a newcomer's, which is empty.
-    package init?(beginning log: MessageLog<some KeyValueReader>) throws {
+    package init?(beginning log: MessageLog) throws {
         guard !log.isEmpty else { return nil }
         let record = try log.record(at: log.firstIndex).entry
         guard let group = try FoldInput(record).firstGroup else {

@@ -4,12 +4,12 @@ package import Primitives
 package import Raft
 
 /// A partition's message log as Raft reads and writes it: one log, two views (architecture 2.1).
-package struct ReplicaLog<Store: KeyValueReader>: LogReader, Sendable {
-    package var log: MessageLog<Store>
+package struct ReplicaLog: LogReader, Sendable {
+    package var log: MessageLog
     /// Membership as of the applied index: what a snapshot would carry.
     package var configuration: VoterConfiguration
 
-    package init(_ log: MessageLog<Store>, configuration: VoterConfiguration) {
+    package init(_ log: MessageLog, configuration: VoterConfiguration) {
         self.log = log
         self.configuration = configuration
     }

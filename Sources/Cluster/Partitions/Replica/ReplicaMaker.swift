@@ -9,18 +9,14 @@ package import Raft
 
 /// Makes replicas from what a node has stored of them: the one way there is, for nodes, tests and
 /// simulations. Its fields are what the replicas of a node have in common.
-package struct ReplicaMaker<
-    LogStore: KeyValueReader,
-    StateStore: KeyValueReader,
-    Keys: KeyReader
->: Sendable {
-    package typealias Replica = PartitionReplica<LogStore, StateStore, Keys>
+package struct ReplicaMaker: Sendable {
+    package typealias Replica = PartitionReplica
 
     package var map: PartitionMap
-    package var rows: StateStore
+    package var rows: any KeyValueReader
     /// Where in it each partition's are.
     package var spaces: RowSpaces
-    package var keys: Keys
+    package var keys: any KeyReader
     package var server: ServerName
     package var limits = AccountLimits()
     /// Other nodes belong to the cluster, as far as this one knew last.
@@ -30,9 +26,9 @@ package struct ReplicaMaker<
 
     package init(
         map: PartitionMap,
-        rows: StateStore,
+        rows: any KeyValueReader,
         in spaces: RowSpaces = RowSpaces(),
-        keys: Keys,
+        keys: any KeyReader,
         server: ServerName
     ) {
         self.map = map
@@ -46,7 +42,7 @@ package struct ReplicaMaker<
     ///
     /// - Parameter seed: 32 random bytes, other ones for each replica on each node: two that drew the
     ///   same election timeouts would split the votes again and again.
-    package func replica(of log: MessageLog<LogStore>, seed: [UInt8]) throws -> Replica {
+    package func replica(of log: MessageLog, seed: [UInt8]) throws -> Replica {
         let space = spaces[log.partition]
         let reader = StateReader(space, rows)
         var random = RandomStream(seed: seed)
@@ -80,8 +76,8 @@ extension ReplicaLog {
     /// Starts a Raft core from a log and the rows that were folded from it. They say who it is, who the
     /// others are and how far it is.
     package static func start(
-        _ log: MessageLog<Store>,
-        rows: StateReader<some KeyValueReader>,
+        _ log: MessageLog,
+        rows: StateReader,
         _ settings: RaftSettings
     ) throws -> (node: RaftNode<ReplicaLog>, applied: AppliedRow) {
         let (applied, group) = try position(of: rows, in: log)
@@ -106,8 +102,8 @@ extension ReplicaLog {
     /// Where the rows stand, and who held the partition there. Rows that are missing begin with the
     /// log, which says both.
     private static func position(
-        of rows: StateReader<some KeyValueReader>,
-        in log: MessageLog<Store>
+        of rows: StateReader,
+        in log: MessageLog
     ) throws -> (applied: AppliedRow, group: ReplicaGroup?) {
         let base = log.base
         if let applied = try rows.applied, applied.index >= base.index {

@@ -33,11 +33,11 @@ package struct Restoration: Sendable {
     }
 
     /// A partition's log before its first record.
-    package func begin<Store>(
+    package func begin(
         _ partition: PartitionID,
-        in store: Store,
+        in store: any KeyValueReader,
         into batch: inout WriteBatch
-    ) -> MessageLog<Store> {
+    ) -> MessageLog {
         var settings = MessageLogSettings()
         // Nobody reads it before the next start.
         settings.cacheBytesMax = 0
@@ -48,7 +48,7 @@ package struct Restoration: Sendable {
     ///
     /// - Parameter facts: What is different from now on.
     package mutating func end(
-        _ log: inout MessageLog<some KeyValueReader>,
+        _ log: inout MessageLog,
         _ facts: [Fact] = [],
         into batch: inout WriteBatch
     ) throws {
@@ -66,13 +66,13 @@ package struct Restoration: Sendable {
     }
 
     /// The key partition's log, with its first record.
-    package func beginKeys<Store>(
-        in store: Store,
+    package func beginKeys(
+        in store: any KeyValueReader,
         behind end: LogIndex,
         epoch: UInt32,
         nextKeyID: UInt64,
         into batch: inout WriteBatch
-    ) throws -> MessageLog<Store> {
+    ) throws -> MessageLog {
         var log = begin(.keys, in: store, into: &batch)
         log.reset(to: LogTail(index: end, term: Term(1), clock: clock, chain: .zero), into: &batch)
         let begun = KeyLogBegun(
@@ -90,7 +90,7 @@ package struct Restoration: Sendable {
 
     package func restate(
         _ keys: KeysRestated,
-        in log: inout MessageLog<some KeyValueReader>,
+        in log: inout MessageLog,
         into batch: inout WriteBatch
     ) throws {
         let body = EntryBody.encode([.keysRestated(keys)])
@@ -98,12 +98,12 @@ package struct Restoration: Sendable {
     }
 
     /// Nothing more is restored of this partition.
-    package mutating func finish(_ log: MessageLog<some KeyValueReader>) {
+    package mutating func finish(_ log: MessageLog) {
         marks.append(log.markEntry)
     }
 
     private func entry(
-        behind log: MessageLog<some KeyValueReader>,
+        behind log: MessageLog,
         by distance: Int = 1,
         kind: RecordKind,
         _ body: [UInt8]
@@ -119,7 +119,7 @@ package struct Restoration: Sendable {
 
     private func append(
         _ entries: [LogEntry],
-        to log: inout MessageLog<some KeyValueReader>,
+        to log: inout MessageLog,
         into batch: inout WriteBatch
     ) throws {
         guard let last = entries.last else { return }

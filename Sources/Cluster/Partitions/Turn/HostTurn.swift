@@ -1,5 +1,5 @@
-package import Homeserver
-package import KeyValue
+import Homeserver
+import KeyValue
 import Keyspace
 import MatrixModel
 import MessageLog
@@ -36,14 +36,10 @@ private struct BatchUnderWay: Sendable {
 
 /// A host's whole turn over its replicas, as a value (architecture 2.4): drain → step → merge →
 /// hand over. A simulator can run this very code.
-package struct HostTurn<
-    LogStore: KeyValueReader,
-    StateStore: KeyValueReader,
-    Keys: KeyReader
->: Sendable {
-    package typealias Replica = PartitionReplica<LogStore, StateStore, Keys>
+package struct HostTurn: Sendable {
+    package typealias Replica = PartitionReplica
 
-    private var replicas = ReplicaTable<Replica>()
+    private var replicas = ReplicaTable()
     let settings: HostSettings
     private var touched: Set<PartitionID> = []
     private var nextBatch: UInt64 = 1

@@ -57,8 +57,8 @@ package struct AdvanceErasure: CommandPayload {
     package var relieves: Bool { true }
     package static var isUrgent: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let now = min(time, context.wallMilliseconds)

@@ -79,7 +79,7 @@ package struct ErasureSet: FactPayload {
         row = try reader.bool() ? try ErasureRow(from: &reader) : nil
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         if let row {
             rows.put(rows.keys.erasure(id), row)
         } else {

@@ -50,8 +50,8 @@ package struct SetRole: CommandPayload {
     /// Closing an account is, and may need it.
     package static var isUrgent: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         for basis in others + [Basis(userID: userID, revision: row.revision)] {
@@ -92,7 +92,7 @@ package struct RoleSet: FactPayload {
         row = try RoleRow(from: &reader)
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.put(rows.keys.role(userID), row)
         if let role = row.role { rows.note(.role(userID: userID, given: role)) }
     }

@@ -40,8 +40,8 @@ package struct AccountCreated: FactPayload {
         sealedCredentials = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let row = AccountRow(

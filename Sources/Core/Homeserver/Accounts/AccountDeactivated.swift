@@ -22,8 +22,8 @@ package struct AccountDeactivated: FactPayload {
         erased = try reader.bool()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         guard var row = try rows[rows.keys.account(userID)] else { return }

@@ -53,8 +53,8 @@ package struct ChangePassword: CommandPayload {
 
     package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in

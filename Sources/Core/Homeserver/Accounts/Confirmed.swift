@@ -37,8 +37,8 @@ package struct Confirmed: CommandPayload {
     package var largestContent: Int { action.largestContent }
     package var bytesRecorded: Int { action.bytesRecorded }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.passwordVersion(of: userID) == passwordVersion else {

@@ -42,8 +42,8 @@ package struct CreateAccount: CommandPayload {
 
     package var scopes: [String] { [userID] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         var answer = CommandAnswer.done

@@ -33,8 +33,8 @@ package struct CredentialsChanged: FactPayload {
         passwordVersion = 0
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         try rows.change(rows.keys.account(userID)) {

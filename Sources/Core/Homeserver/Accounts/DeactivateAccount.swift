@@ -30,8 +30,8 @@ package struct DeactivateAccount: CommandPayload {
     package var relieves: Bool { true }
     package static var isUrgent: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard let account = try decider.rows.account(userID) else {

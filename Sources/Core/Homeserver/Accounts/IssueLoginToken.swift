@@ -28,8 +28,8 @@ package struct IssueLoginToken: CommandPayload {
 
     package var scopes: [String] { SpendLoginToken.scopes + [userID] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let fact = LoginTokenIssued(

@@ -39,8 +39,8 @@ package struct LockAccount: CommandPayload {
     package var scopes: [String] { [userID] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard let account = try decider.rows.account(userID), !account.isDeactivated else {
@@ -74,7 +74,7 @@ package struct AccountLocked: FactPayload {
         locks = AccountLocks(rawValue: try reader.u8())
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         try rows.change(rows.keys.account(userID)) { $0.locks = locks }
         if !locks.isEmpty { rows.delete(rows.keys.deskLogins(userID)) }
         rows.note(.locked(userID: userID))

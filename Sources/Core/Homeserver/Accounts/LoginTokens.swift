@@ -39,8 +39,8 @@ package struct LoginTokenIssued: FactPayload {
         passwordVersion = 0
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         rows.put(
@@ -76,8 +76,8 @@ package struct LoginTokenSpent: FactPayload {
         tokenMAC = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         rows.delete(rows.keys.loginToken(tokenMAC))

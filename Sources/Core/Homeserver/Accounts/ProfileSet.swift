@@ -22,8 +22,8 @@ package struct ProfileSet: FactPayload {
         sealed = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         rows.put(rows.keys.profile(userID), SealedRow(index: place.index, sealed: sealed))

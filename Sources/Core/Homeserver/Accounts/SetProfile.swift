@@ -66,8 +66,8 @@ package struct SetProfile: CommandPayload {
 
     package var scopes: [String] { [userID, MembershipRow.scope(of: userID)] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in

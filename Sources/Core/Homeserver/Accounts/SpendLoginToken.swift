@@ -34,8 +34,8 @@ package struct SpendLoginToken: CommandPayload {
 
     package var scopes: [String] { Self.scopes + (device?.scopes ?? []) }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard let token = try decider.rows.loginToken(tokenMAC),

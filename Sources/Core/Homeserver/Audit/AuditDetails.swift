@@ -66,52 +66,52 @@ extension FactorChange {
 }
 
 extension Confirmed {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         try action.payload.auditDetails(in: decider)
     }
 }
 
 extension ChangeFactors {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let words = changes.compactMap(\.words)
         return words.isEmpty ? [] : [AuditDetail("change", words.joined(separator: ", "))]
     }
 }
 
 extension CreateAccount {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let role: [AuditDetail] = isAdministrator ? [AuditDetail("role_given", "owner")] : []
         return AuditDetail.change(from: "no account", to: "open") + role
     }
 }
 
 extension ChangePassword {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let change = passwordHash.isEmpty ? "password removed" : "password set"
         return [AuditDetail("change", change + (logsOutOthers ? ", devices logged out" : ""))]
     }
 }
 
 extension SetProfile {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail("change", "profile set")]
     }
 }
 
 extension SetRole {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         AuditDetail.change(from: before.name, to: (row.role ?? before).name)
     }
 }
 
 extension AdvanceErasure {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail("approval", id)]
     }
 }
 
 extension LockAccount {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let before = try decider.rows.account(userID)?.locks ?? []
         let isOpen = !isLocked && before.subtracting(reason).isEmpty
         return AuditDetail.change(
@@ -122,7 +122,7 @@ extension LockAccount {
 }
 
 extension DeactivateAccount {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let wasClosed = try decider.rows.account(userID)?.isDeactivated == true
         return AuditDetail.change(
             from: wasClosed ? "closed" : "open",
@@ -132,44 +132,44 @@ extension DeactivateAccount {
 }
 
 extension DestroyKeys {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail("keys_destroyed", String(keyIDs.count))]
     }
 }
 
 extension RemoveMedia {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail("files_removed", String(mediaIDs.count))]
     }
 }
 
 extension QuarantineMedia {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail("after", isQuarantined ? "quarantined" : "released")]
     }
 }
 
 extension CloseReport {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         AuditDetail.change(from: "open", to: "closed")
     }
 }
 
 extension SetJoinToken {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         [AuditDetail("change", token == nil ? "token revoked" : "token made")]
     }
 }
 
 extension SetBackupPlan {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let was = try decider.rows.backupPlans().contains { $0.target == target }
         return AuditDetail.change(from: was ? "on" : "off", to: plan == nil ? "off" : "on")
     }
 }
 
 extension ChangeNode {
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let before = try decider.rows.node(node).map { "\($0.standing)" }
         let after: NodeStanding =
             switch change {

@@ -26,7 +26,7 @@ package struct AuditMemoSet: FactPayload {
         bytes = Array(try reader.blob())
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         let key = rows.keys.auditMemo(name)
         if bytes.isEmpty { rows.delete(key) } else { rows.put(key, BareRow(bytes)) }
     }
@@ -46,8 +46,8 @@ package struct SetAuditMemo: CommandPayload {
         memo = try AuditMemoSet(from: &reader)
     }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         .append([.auditMemoSet(memo)], .done)

@@ -61,12 +61,12 @@ package struct AuditLineAdded: PartitionMessage {
 
     package var scopes: [String] { [] }
 
-    package func receive<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func receive(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Reception { .recorded }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         var tree = try rows[rows.keys.auditTree]?.tree ?? MerkleTree()
         rows.putUnread(rows.keys.auditLine(tree.size), BareRow(leaf))
         tree.append(MerkleTree.hash(ofLeaf: leaf[...]))

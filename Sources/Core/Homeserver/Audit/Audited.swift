@@ -30,8 +30,8 @@ package struct Audited: CommandPayload {
     package var largestContent: Int { action.largestContent }
 
     /// `Decider` takes the command out, which is remembered, urgent and relieving as it is without a line.
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         .rejected(.invalidParam("A line stands around a whole command"))
@@ -59,8 +59,8 @@ package struct NoteActs: CommandPayload {
         }
     }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         // Whoever was in the wrong uses up none of it, nor does who only logs in.

@@ -49,8 +49,8 @@ package struct CountFailures: CommandPayload {
         }
     }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard tallies.allSatisfy({ decider.canSeal($0.draft) }) else { return .parked }

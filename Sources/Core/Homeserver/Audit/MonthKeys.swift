@@ -83,8 +83,8 @@ package struct BeginMonth: CommandPayload {
     package func encode(into writer: inout ByteWriter) { writer.varint(month) }
     package init(from reader: inout ByteReader) throws(DecodeError) { month = try reader.varint() }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         if try decider.rows.monthKeys(month...month).last?.areAlive(decider.keys.key) == true {
@@ -109,7 +109,7 @@ package struct MonthBegun: FactPayload {
         keys = try MonthKeys(from: &reader)
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.put(rows.keys.monthKeys(keys.month, keys.names), keys)
         try rows.useKey(keys.details)
     }

@@ -16,8 +16,8 @@ package struct SignCheckpoint: CommandPayload {
     package func encode(into writer: inout ByteWriter) { writer.varint(seed) }
     package init(from reader: inout ByteReader) throws(DecodeError) { seed = try reader.varint() }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let tree = try decider.rows.auditTree()
@@ -40,7 +40,7 @@ package struct CheckpointSigned: FactPayload {
     package func encode(into writer: inout ByteWriter) { writer.string(note) }
     package init(from reader: inout ByteReader) throws(DecodeError) { note = try reader.string() }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.put(rows.keys.auditCheckpoint, BareRow(note))
     }
 }

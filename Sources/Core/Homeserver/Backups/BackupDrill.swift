@@ -130,7 +130,7 @@ package struct BackupDrilled: FactPayload {
         drill = try BackupDrill(from: &reader)
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.put(rows.keys.backupDrill(key, target), BackupDrillRow(drill: drill))
     }
 }

@@ -24,7 +24,7 @@ package struct BackupPlanSet: FactPayload {
         plan = try reader.bool() ? try BackupPlan(from: &reader) : nil
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         if let plan {
             rows.put(rows.keys.backupPlan(target), BackupPlanRow(plan: plan))
         } else {

@@ -66,7 +66,7 @@ package struct ClusterRestored: FactPayload {
         }
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.put(rows.keys.restoration(incarnation), RestorationRow(fact: self))
     }
 }

@@ -18,8 +18,8 @@ package struct RecordDrill: CommandPayload {
 
     package var scopes: [String] { ["backups"] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.rows.backupPlans().contains(where: { $0.target == fact.target }) else {

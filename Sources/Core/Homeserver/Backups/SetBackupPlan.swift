@@ -31,8 +31,8 @@ package struct SetBackupPlan: CommandPayload {
     package var scopes: [String] { ["backups"] }
     package var relieves: Bool { plan == nil }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard (1...Self.targetBytesMax).contains(target.utf8.count) else {

@@ -30,8 +30,8 @@ package struct AddSignatures: CommandPayload {
     /// The keys that made them must not give way meanwhile.
     package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let rows = decider.rows
@@ -62,10 +62,10 @@ package struct AddSignatures: CommandPayload {
 
     /// Since the gateway looked, keys may have been replaced, and devices logged out: what was signed by them,
     /// or of them, would stay for good.
-    private func stands<Store>(
+    private func stands(
         _ signature: KeySignature,
         by signers: Signers,
-        _ rows: StateReader<Store>
+        _ rows: StateReader
     ) throws -> Bool {
         func isKnown(_ device: String) throws -> Bool {
             try rows.deviceKeys(userID, device)?.published.isEmpty == false
@@ -100,8 +100,8 @@ package struct SignaturesAdded: FactPayload {
         signatures = try reader.signatures()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         for signature in signatures {

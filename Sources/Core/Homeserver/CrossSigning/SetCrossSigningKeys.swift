@@ -35,8 +35,8 @@ package struct SetCrossSigningKeys: CommandPayload {
 
     package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.rows.account(userID)?.isDeactivated == false else {
@@ -92,8 +92,8 @@ package struct CrossSigningSet: FactPayload {
         isOther = try reader.bool()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         rows.put(rows.keys.crossSigning(userID), keys)

@@ -64,8 +64,8 @@ package struct SetDehydratedDevice: CommandPayload {
         MembershipRow.scopes(ofDevicesOf: userID) + [ClaimKeys.scope(of: userID)]
     }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
@@ -147,8 +147,8 @@ package struct DehydratedDeviceSet: FactPayload {
         sealedData = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let row = DehydratedDeviceRow(deviceID: deviceID, sealedData: sealedData)

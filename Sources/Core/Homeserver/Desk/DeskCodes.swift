@@ -66,7 +66,7 @@ package struct DeskCodeSet: FactPayload {
         approval = try reader.bool() ? try DeskApproval(from: &reader) : nil
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         guard let approval else { return rows.delete(rows.keys.deskCode(code)) }
         rows.put(rows.keys.deskCode(code), approval)
     }
@@ -101,8 +101,8 @@ package struct ApproveDeskCode: CommandPayload {
     /// Who is to make room has to get in.
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         if let known = try decider.rows.deskApproval(of: code) {

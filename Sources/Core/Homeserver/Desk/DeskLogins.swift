@@ -39,7 +39,7 @@ package struct DeskLoginsSet: FactPayload {
         logins = try reader.names()
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         guard !logins.isEmpty else { return rows.delete(rows.keys.deskLogins(userID)) }
         rows.put(rows.keys.deskLogins(userID), ExpiringNamesRow(logins))
     }
@@ -78,8 +78,8 @@ package struct OpenDeskLogin: CommandPayload {
     /// Who is to make room has to get in.
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let (user, now) = (approval.userID, context.wallMilliseconds)
@@ -127,8 +127,8 @@ package struct CloseDeskLogin: CommandPayload {
     package var scopes: [String] { [userID] }
     package static var isUrgent: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let logins = try decider.rows.deskLogins(of: userID)

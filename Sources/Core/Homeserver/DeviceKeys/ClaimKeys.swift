@@ -48,8 +48,8 @@ package struct ClaimKeys: CommandPayload {
     }
 
     /// Answers `{device: {name: key}}`.
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         var claims: [KeysClaimed.Claim] = []
@@ -71,9 +71,9 @@ package struct ClaimKeys: CommandPayload {
     }
 
     /// The key, and what is to be recorded of it: nothing of a fallback key that somebody has already.
-    private func claim<Store, Keys>(
+    private func claim(
         _ wish: Wish,
-        in decider: Decider<Store, Keys>
+        in decider: Decider
     ) throws -> (KeysClaimed.Claim?, NamedKey)? {
         let rows = decider.rows
         if let next = try rows.nextOneTimeKey(userID, wish.deviceID, wish.algorithm) {

@@ -49,8 +49,8 @@ package struct DeviceKeysUploaded: FactPayload {
         forgotten = try reader.strings(limit: EntryBody.factsMax)
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let device = DevicePlace(userID: userID, deviceID: deviceID)

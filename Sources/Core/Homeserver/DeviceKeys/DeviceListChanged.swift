@@ -26,8 +26,8 @@ package struct DeviceListChanged: PartitionMessage {
         roomID = try reader.string()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         guard let room = try rows.room(roomID) else { return }
@@ -43,8 +43,8 @@ package struct DeviceListChanged: PartitionMessage {
     package var scopes: [String] { [] }
 
     /// Nobody encrypts in a room that is not encrypted.
-    package func receive<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func receive(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Reception {
         let encryption = StateSlot("m.room.encryption")

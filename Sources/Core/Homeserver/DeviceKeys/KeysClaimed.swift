@@ -45,8 +45,8 @@ package struct KeysClaimed: FactPayload {
         }
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         for claim in claims {

@@ -50,8 +50,8 @@ package struct OneTimeKeysVoided: FactPayload {
         devices = try reader.strings(limit: EntryBody.factsMax).map { Device($0) }
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         for device in devices {

@@ -69,8 +69,8 @@ package struct UploadKeys: CommandPayload {
 
     /// Answers with the name of a one-time key that is there with another content, if one is: the others
     /// are taken, or the device could never upload again.
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let rows = decider.rows
@@ -123,9 +123,9 @@ package struct UploadKeys: CommandPayload {
     }
 
     /// Names of keys that are not there any more, the oldest first.
-    private func handedOut<Store>(
+    private func handedOut(
         _ known: [String: OneTimeKeyNameRow],
-        _ rows: StateReader<Store>
+        _ rows: StateReader
     ) throws -> [(name: String, position: StreamPosition)] {
         var next: [String: StreamPosition] = [:]
         for algorithm in Set(known.keys.map(NamedKey.algorithm)) {

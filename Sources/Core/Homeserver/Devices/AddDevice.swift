@@ -66,8 +66,8 @@ package struct AddDevice: CommandPayload {
 
     package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
@@ -120,8 +120,8 @@ package struct AddDevice: CommandPayload {
     }
 
     /// The device as it is recorded, also beside a new account.
-    func fact<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    func fact(
+        in decider: inout Decider,
         _ key: UserKey,
         _ context: DecisionContext,
         after networks: [UInt64] = []

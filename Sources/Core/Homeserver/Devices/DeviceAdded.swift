@@ -53,8 +53,8 @@ package struct DeviceAdded: FactPayload {
         networks = []
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let key = rows.keys.device(userID, deviceID)

@@ -26,8 +26,8 @@ package struct DeviceRenamed: FactPayload {
         sealedName = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         try rows.change(rows.keys.device(userID, deviceID)) { $0.sealedName = sealedName }

@@ -23,8 +23,8 @@ package struct DevicesRemoved: FactPayload {
         deviceIDs = try reader.strings(limit: EntryBody.factsMax)
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let asleep = rows.keys.dehydratedDevice(userID)

@@ -25,8 +25,8 @@ package struct RemoveDevices: CommandPayload {
     package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let rows = decider.rows

@@ -29,8 +29,8 @@ package struct RenameDevice: CommandPayload {
 
     package var scopes: [String] { [userID] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in

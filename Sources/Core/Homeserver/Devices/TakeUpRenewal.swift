@@ -33,8 +33,8 @@ package struct TakeUpRenewal: CommandPayload {
     /// Clients send several requests at once with a new token: one of them is recorded.
     package var scopes: [String] { ["renewals of " + userID] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard let token = try decider.rows.token(tokenMAC), token.userID == userID else {

@@ -33,8 +33,8 @@ package struct TokensRenewed: FactPayload {
         takenUpAt = 0
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         // None where the device was logged out meanwhile.

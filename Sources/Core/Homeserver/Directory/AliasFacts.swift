@@ -31,8 +31,8 @@ package struct AliasReserved: FactPayload {
         expiresAt = try reader.varint()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let row = AliasRow(
@@ -71,8 +71,8 @@ package struct AliasConfirmed: PartitionMessage {
         creator = try reader.string()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         try rows.unlist(alias)
@@ -83,8 +83,8 @@ package struct AliasConfirmed: PartitionMessage {
 
     package var scopes: [String] { [alias] }
 
-    package func receive<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func receive(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Reception {
         // A confirmation that comes after its reservation has lapsed may find another owner, or another's
@@ -117,8 +117,8 @@ package struct AliasRemoved: FactPayload {
         alias = try reader.string()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         try rows.unlist(alias)

@@ -28,8 +28,8 @@ package struct MoveAlias: CommandPayload {
 
     package var scopes: [String] { [alias] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard let known = try decider.rows.alias(alias), known.isConfirmed,

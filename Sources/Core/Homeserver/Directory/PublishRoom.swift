@@ -30,8 +30,8 @@ package struct PublishRoom: CommandPayload {
     /// The room's head stands for its rows.
     package var scopes: [String] { [] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard var head = try decider.head(roomID, members: [userID]) else {

@@ -19,8 +19,8 @@ package struct RemoveAlias: CommandPayload {
     package var scopes: [String] { [alias] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.rows.alias(alias) != nil else {

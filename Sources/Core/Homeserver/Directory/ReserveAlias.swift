@@ -36,8 +36,8 @@ package struct ReserveAlias: CommandPayload {
 
     package var scopes: [String] { [alias] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         if let known = try decider.rows.alias(alias),

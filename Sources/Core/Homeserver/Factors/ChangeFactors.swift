@@ -36,8 +36,8 @@ package struct ChangeFactors: CommandPayload {
     /// All there is is written anew.
     package var bytesRecorded: Int { 4 << 10 }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in

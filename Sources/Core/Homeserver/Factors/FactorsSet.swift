@@ -25,7 +25,7 @@ package struct FactorsSet: FactPayload {
         sealed = Array(try reader.blob())
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         // After a restore its account may not be there.
         guard try rows[rows.keys.account(userID)] != nil else { return }
         rows.put(rows.keys.factors(userID), SealedRow(index: place.index, sealed: sealed))

@@ -28,8 +28,8 @@ package struct CreateForeignAccount: CommandPayload {
 
     package var scopes: [String] { [userID] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.beginAccount(userID, displayName: displayName, context) { decider, key in
@@ -55,8 +55,8 @@ package struct EndPageSessions: CommandPayload {
     package var scopes: [String] { [userID] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         .append(try decider.confirmationsEnded(of: userID), .done)

@@ -56,8 +56,8 @@ package struct SetForeignAccount: CommandPayload {
 
     package var scopes: [String] { [name] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let now = try decider.rows.foreignAccount(name)
@@ -88,7 +88,7 @@ package struct ForeignAccountSet: FactPayload {
         userID = try reader.optionalString()
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         let key = rows.keys.foreignAccount(name)
         if let userID {
             rows.put(key, ForeignAccountRow(userID: userID))

@@ -63,8 +63,8 @@ package struct BackUpKeys: CommandPayload {
     /// Takes keys out, and brings none.
     package var relieves: Bool { keys.allSatisfy { $0.row == nil } }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, secret in
@@ -109,8 +109,8 @@ package struct BackUpKeys: CommandPayload {
     }
 
     /// Keys go into the newest backup only; they may be taken out of each.
-    private func backup<Store>(
-        among rows: StateReader<Store>
+    private func backup(
+        among rows: StateReader
     ) throws -> Result<KeyBackupRow, MatrixError> {
         guard let newest = try rows.newestKeyBackup(of: userID) else {
             return .failure(.noKeyBackup)
@@ -157,8 +157,8 @@ package struct KeysBackedUp: FactPayload {
         keys = try reader.backedUpKeys()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let backupKey = rows.keys.keyBackup(userID, version)

@@ -44,8 +44,8 @@ package struct SetKeyBackup: CommandPayload {
     package var scopes: [String] { [userID, Self.scope(of: userID)] }
 
     /// Answers with the version.
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.rows.account(userID)?.isDeactivated == false else {
@@ -119,8 +119,8 @@ package struct KeyBackupSet: FactPayload {
         authData = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let key = rows.keys.keyBackup(userID, version)

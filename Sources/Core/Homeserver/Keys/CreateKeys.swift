@@ -28,8 +28,8 @@ package struct CreateKeys: CommandPayload {
     package var scopes: [String] { [] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let first = try decider.firstFreeKeyID()
@@ -47,9 +47,9 @@ package struct CreateKeys: CommandPayload {
         return .append(facts, .text(String(first)))
     }
 
-    private func wrapNewKeys<Store, Keys>(
+    private func wrapNewKeys(
         first: UInt64,
-        in decider: inout Decider<Store, Keys>
+        in decider: inout Decider
     ) -> [[UInt8]]? {
         guard let wrapper = decider.keys.wrapper else { return nil }
         return (0..<UInt64(count)).map { offset in

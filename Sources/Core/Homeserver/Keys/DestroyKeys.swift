@@ -22,8 +22,8 @@ package struct DestroyKeys: CommandPayload {
     package var scopes: [String] { [] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         .append([.keysDestroyed(KeysDestroyed(keyIDs: keyIDs))], .done)

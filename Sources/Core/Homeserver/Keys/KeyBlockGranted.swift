@@ -22,8 +22,8 @@ package struct KeyBlockGranted: PartitionMessage {
         count = try reader.varint()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         var block = try rows[rows.keys.keyBlock] ?? KeyBlockRow()
@@ -34,8 +34,8 @@ package struct KeyBlockGranted: PartitionMessage {
 
     package var scopes: [String] { [] }
 
-    package func receive<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func receive(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Reception {
         try first >= decider.keyIDsMistrusted() ? .recorded : .replaced([])

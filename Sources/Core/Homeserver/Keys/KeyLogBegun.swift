@@ -98,8 +98,8 @@ package struct KeyLogBegun: FactPayload {
         group = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         var erasure = try rows.erasure()

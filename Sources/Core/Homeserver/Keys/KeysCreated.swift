@@ -32,8 +32,8 @@ package struct KeysCreated: FactPayload {
         }
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         for (offset, key) in wrapped.enumerated() {

@@ -72,8 +72,8 @@ package struct KeysRestated: FactPayload {
         }
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         var erasure = try rows.erasure()

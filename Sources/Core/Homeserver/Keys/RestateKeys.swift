@@ -36,8 +36,8 @@ package struct RestateKeys: CommandPayload {
     package var scopes: [String] { ["keys restated"] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard let wrapper = decider.keys.wrapper, wrapper.epoch.number == epoch else {
@@ -76,9 +76,9 @@ package struct RestateKeys: CommandPayload {
         return .append([.keysRestated(fact)], .done)
     }
 
-    private func begin<Store, Keys>(
+    private func begin(
         _ state: KeyErasureRow,
-        in decider: inout Decider<Store, Keys>,
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         // What is under way would lie before the beginning and go with it.
@@ -104,10 +104,10 @@ package struct RestateKeys: CommandPayload {
     }
 
     /// A key under the epoch in use; one that is already is left as it is.
-    private func rewrap<Store, Keys>(
+    private func rewrap(
         _ wrapped: [UInt8],
         with wrapper: WrapKey,
-        in decider: inout Decider<Store, Keys>
+        in decider: inout Decider
     ) -> [UInt8]? {
         guard let secret = decider.keys.unwrap(wrapped),
             let header = try? WrappedHeader(of: wrapped[...])

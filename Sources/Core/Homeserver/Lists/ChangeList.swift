@@ -92,7 +92,7 @@ package struct ChangeList: CommandPayload {
         return list
     }
 
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let lists = try decider.rows.accessLists()
         let (before, after) = (lists[scope], edited(lists[scope]))
         let holds =
@@ -108,8 +108,8 @@ package struct ChangeList: CommandPayload {
         return author.passes(AccessLists(lists.settled, trial: trial), now: now) ? nil : trial
     }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let lists = try decider.rows.accessLists()
@@ -152,8 +152,8 @@ package struct ConfirmList: CommandPayload {
     package var scopes: [String] { ["lists"] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let lists = try decider.rows.accessLists()
@@ -173,7 +173,7 @@ package struct ConfirmList: CommandPayload {
         return .append([.accessListSet(AccessListSet(trial.list))], .done)
     }
 
-    package func auditDetails<S, K>(in decider: Decider<S, K>) throws -> [AuditDetail] {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let lists = try decider.rows.accessLists()
         return lists.trial.map { lists[$0.list.scope].change(to: $0.list) } ?? []
     }

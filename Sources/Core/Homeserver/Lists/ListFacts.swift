@@ -12,7 +12,7 @@ package struct AccessListSet: FactPayload {
         list = try AccessList(from: &reader)
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         if list.isVoid {
             rows.delete(rows.keys.accessList(list.scope))
         } else {
@@ -35,7 +35,7 @@ package struct ListTrialSet: FactPayload {
         trial = try ListTrial(from: &reader)
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.put(rows.keys.listTrial, trial)
         rows.note(.listTrial(trial))
     }

@@ -33,8 +33,8 @@ package struct AwaitMedia: CommandPayload {
     static func scope(of user: String) -> String { user + "\u{0}media" }
     package var scopes: [String] { [Self.scope(of: userID)] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, _ in

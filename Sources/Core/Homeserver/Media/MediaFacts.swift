@@ -44,7 +44,7 @@ package struct MediaAwaited: FactPayload {
         expired = try reader.strings(limit: AwaitMedia.perUserMax)
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         var tally = try rows[rows.keys.mediaTally(userID)] ?? MediaTallyRow()
         tally.awaited.removeAll { expired.contains($0.mediaID) }
         tally.awaited.append(.init(mediaID: mediaID, until: until))
@@ -100,7 +100,7 @@ package struct MediaStored: FactPayload {
         sealed = Array(try reader.blob())
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         var tally = try rows[rows.keys.mediaTally(userID)] ?? MediaTallyRow()
         tally.awaited.removeAll { $0.mediaID == mediaID }
         tally.files += 1
@@ -137,7 +137,7 @@ package struct MediaRemoved: FactPayload {
         mediaIDs = try reader.strings(limit: RemoveMedia.countMax)
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         var tally = try rows[rows.keys.mediaTally(userID)] ?? MediaTallyRow()
         for id in mediaIDs {
             guard let row = try rows[rows.keys.media(id)], row.userID == userID else { continue }
@@ -182,7 +182,7 @@ package struct MediaQuarantined: FactPayload {
         isQuarantined = try reader.bool()
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         try rows.change(rows.keys.media(mediaID)) { $0.isQuarantined = isQuarantined }
         rows.note(.media(mediaID: mediaID))
     }

@@ -28,8 +28,8 @@ package struct RemoveMedia: CommandPayload {
     package var relieves: Bool { true }
     package static var isUrgent: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let known = try mediaIDs.filter { try decider.rows.media($0)?.userID == userID }
@@ -62,8 +62,8 @@ package struct QuarantineMedia: CommandPayload {
     package var scopes: [String] { ["media " + mediaID] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard case .stored? = try decider.rows.media(mediaID)?.content else {

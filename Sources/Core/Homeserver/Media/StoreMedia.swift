@@ -49,8 +49,8 @@ package struct StoreMedia: CommandPayload {
 
     package var scopes: [String] { [AwaitMedia.scope(of: userID)] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in

@@ -28,8 +28,8 @@ package struct DepartureAsked: PartitionMessage {
         userKeyID = try reader.varint()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         // The room's leader turns it into an event before it is recorded.
@@ -37,8 +37,8 @@ package struct DepartureAsked: PartitionMessage {
 
     package var scopes: [String] { [] }
 
-    package func receive<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func receive(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Reception {
         guard var head = try decider.head(roomID, members: [userID]) else { return .replaced([]) }

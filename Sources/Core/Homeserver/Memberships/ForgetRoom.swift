@@ -25,8 +25,8 @@ package struct ForgetRoom: CommandPayload {
     package var scopes: [String] { [userID, MembershipRow.scope(of: userID)] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         switch try decider.rows.membership(userID, roomID)?.membership {

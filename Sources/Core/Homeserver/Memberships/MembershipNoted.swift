@@ -65,8 +65,8 @@ package struct MembershipNoted: PartitionMessage {
         directTo = try reader.bool()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let key = rows.keys.membership(userID, roomID)
@@ -96,8 +96,8 @@ package struct MembershipNoted: PartitionMessage {
     package var scopes: [String] { [] }
     package var scopesChanged: [String] { [MembershipRow.scope(of: userID)] }
 
-    package func receive<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func receive(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Reception {
         func isIn(_ membership: String) -> Bool { ["join", "invite"].contains(membership) }

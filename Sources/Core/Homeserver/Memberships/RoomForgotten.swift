@@ -22,8 +22,8 @@ package struct RoomForgotten: FactPayload {
         roomID = try reader.string()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         guard var row = try rows[rows.keys.membership(userID, roomID)] else { return }

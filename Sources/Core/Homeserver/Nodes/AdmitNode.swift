@@ -33,8 +33,8 @@ package struct AdmitNode: CommandPayload {
     package var scopes: [String] { ["nodes"] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let nodes = try decider.rows.nodes()

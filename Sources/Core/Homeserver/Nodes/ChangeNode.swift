@@ -55,8 +55,8 @@ package struct ChangeNode: CommandPayload {
     package var scopes: [String] { ["nodes"] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard decider.partition == .control, node != NodeID(0) else {

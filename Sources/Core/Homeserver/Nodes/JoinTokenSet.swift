@@ -25,7 +25,7 @@ package struct JoinTokenSet: FactPayload {
         token = try reader.u8() == 0 ? nil : try JoinToken(from: &reader)
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         if let token {
             rows.put(rows.keys.joinToken(name), JoinTokenRow(token: token))
         } else {

@@ -31,7 +31,7 @@ package struct NodeChanged: FactPayload {
         description = try NodeDescription(from: &reader, version: version)
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.put(rows.keys.node(node), NodeRow(standing: standing, description: description))
     }
 }

@@ -32,8 +32,8 @@ package struct SetJoinToken: CommandPayload {
     package var scopes: [String] { ["nodes"] }
     package var relieves: Bool { token == nil }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let tokens = try decider.rows.joinTokens()

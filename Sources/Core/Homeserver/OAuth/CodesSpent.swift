@@ -23,7 +23,7 @@ package struct CodesSpent: FactPayload {
         codes = try reader.names()
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.put(rows.keys.spentCodes(userID), ExpiringNamesRow(codes))
     }
 }

@@ -33,8 +33,8 @@ package struct SpendCode: CommandPayload {
 
     package var scopes: [String] { device.scopes }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let now = context.wallMilliseconds

@@ -32,8 +32,8 @@ package struct IssueOpenIDToken: CommandPayload {
     /// One for all users, since it changes rows of others.
     package var scopes: [String] { ["OpenID tokens"] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let now = context.wallMilliseconds

@@ -23,7 +23,7 @@ package struct OpenIDTokensSet: FactPayload {
         tokens = try reader.names()
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         let key = rows.keys.openIDTokens(userID)
         if tokens.isEmpty {
             rows.delete(key)

@@ -25,8 +25,8 @@ package struct AcknowledgeOutbox: CommandPayload {
     package var scopes: [String] { [] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         .append([.outboxAcknowledged(OutboxAcknowledged(target: target.raw, upTo: upTo))], .done)

@@ -30,8 +30,8 @@ package struct CommandAnswered: FactPayload {
         answer = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         rows.put(

@@ -42,8 +42,8 @@ package struct DeliverMessage: CommandPayload {
     package var scopesChanged: [String] { asMessage?.scopesChanged ?? [] }
     private var asMessage: (any PartitionMessage)? { message.payload as? any PartitionMessage }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let taken = decider.inbox[source]

@@ -22,8 +22,8 @@ package struct OutboxAcknowledged: FactPayload {
         upTo = try reader.varint()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let target = PartitionID(self.target)

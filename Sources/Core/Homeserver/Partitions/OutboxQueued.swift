@@ -23,8 +23,8 @@ package struct OutboxQueued: FactPayload {
         message = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let target = PartitionID(self.target)

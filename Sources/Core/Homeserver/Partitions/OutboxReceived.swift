@@ -23,8 +23,8 @@ package struct OutboxReceived: FactPayload {
         sequence = try reader.varint()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         rows.put(rows.keys.inboxSequence(PartitionID(source)), Counter(sequence))

@@ -8,8 +8,8 @@ package protocol PartitionMessage: FactPayload {
     var scopesChanged: [String] { get }
 
     /// Decides on the receiving leader what the message leads to there.
-    func receive<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    func receive(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Reception
 }

@@ -42,7 +42,7 @@ package struct PusherSet: FactPayload {
         sealed = Array(try reader.blob())
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         let key = rows.keys.pusher(userID, id)
         if sealed.isEmpty {
             rows.delete(key)
@@ -87,7 +87,7 @@ package struct EventsPushed: FactPayload {
         position = try reader.u64()
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         guard try rows[rows.keys.pusher(userID, id)] != nil else { return }
         rows.putUnread(rows.keys.pushed(userID, id, PartitionID(partition)), Counter(position))
     }

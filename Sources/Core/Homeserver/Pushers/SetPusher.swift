@@ -39,8 +39,8 @@ package struct SetPusher: CommandPayload {
     package var relieves: Bool { content.isEmpty }
     package var bytesRecorded: Int { content.count + Command.bytesAround }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let all = try decider.rows.allPushers(of: userID)
@@ -97,8 +97,8 @@ package struct NotePushed: CommandPayload {
     package var scopes: [String] { [] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let rows = decider.rows

@@ -29,8 +29,8 @@ package struct ReceiptsSet: FactPayload {
         }
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         guard let room = try rows.room(roomID), var head = try rows.head(room.number) else {

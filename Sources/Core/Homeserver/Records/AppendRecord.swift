@@ -16,8 +16,8 @@ package struct AppendRecord: CommandPayload {
 
     package var scopes: [String] { [] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         .append([.recordAppended(RecordAppended(bytes: bytes))], .done)

@@ -14,7 +14,7 @@ package struct RecordAppended: FactPayload {
         bytes = Array(try reader.blob())
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.putUnread(rows.keys.record(place.index), BareRow(bytes))
     }
 }

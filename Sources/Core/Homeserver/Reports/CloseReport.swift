@@ -43,8 +43,8 @@ package struct CloseReport: CommandPayload {
     package var scopes: [String] { ["reports of " + roomID] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.rows.report(roomID, eventID, userID)?.index == index else {

@@ -55,8 +55,8 @@ package struct ReportContent: CommandPayload {
     /// Reports under way are not counted by the rows.
     package var scopes: [String] { ["reports of " + roomID] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         if let unknown = try unknown(to: &decider) { return .rejected(.notFound(unknown)) }
@@ -85,7 +85,7 @@ package struct ReportContent: CommandPayload {
     }
 
     /// Why there is nothing to report, if there is not.
-    private func unknown<Store, Keys>(to decider: inout Decider<Store, Keys>) throws -> String? {
+    private func unknown(to decider: inout Decider) throws -> String? {
         guard !OpenReport.isUser(roomID) else {
             return try decider.rows.account(roomID) == nil ? "There is no such user here" : nil
         }
@@ -99,7 +99,7 @@ package struct ReportContent: CommandPayload {
         return isKnown ? nil : "The event does not exist, or you are not joined to the room"
     }
 
-    private func hasSpace<Store>(in rows: StateReader<Store>) throws -> Bool {
+    private func hasSpace(in rows: StateReader) throws -> Bool {
         var (all, own) = (0, 0)
         var isKnown = false
         for report in try rows.reports(of: roomID) {

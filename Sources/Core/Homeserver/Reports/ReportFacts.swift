@@ -44,7 +44,7 @@ package struct ContentReported: FactPayload {
         sealedReason = Array(try reader.blob())
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.put(
             rows.keys.report(roomID, eventID, userID),
             ReportRow(index: place.index, reportedAt: reportedAt, sealedReason: sealedReason)
@@ -78,7 +78,7 @@ package struct ReportClosed: FactPayload {
         userID = try reader.string()
     }
 
-    package func fold<Store>(into rows: inout RowFolder<Store>, at place: FactPlace) throws {
+    package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         rows.delete(rows.keys.report(roomID, eventID, userID))
     }
 }

@@ -71,8 +71,8 @@ package struct CreateRoom: CommandPayload {
         events.reduce(0) { $0 + $1.content.count + Command.bytesAround }
     }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard let first = events.first, first.type == "m.room.create" else {
@@ -149,9 +149,9 @@ package struct CreateRoom: CommandPayload {
     }
 
     /// A salt for the create event whose hash, the room ID, belongs to this partition.
-    private func findRoomID<Store, Keys>(
+    private func findRoomID(
         _ draft: EventIntent,
-        in decider: inout Decider<Store, Keys>,
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws(EventError) -> (String, [UInt8])? {
         let event = EventDraft(

@@ -24,8 +24,8 @@ package struct EventAppended: FactPayload {
         event = try StoredEvent(from: &reader)
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         guard let room = try rows.room(roomID), var head = try rows.head(room.number) else {
@@ -49,12 +49,12 @@ package struct EventAppended: FactPayload {
         rows.note(.room(roomID: roomID, position: position))
     }
 
-    private func setState<Store>(
+    private func setState(
         _ stateKey: String,
         at position: StreamPosition,
         in room: RoomRow,
         _ head: inout RoomHeadRow,
-        _ rows: inout RowFolder<Store>
+        _ rows: inout RowFolder
     ) throws {
         let key = rows.keys.currentState(room.number, event.type, stateKey)
         let word = historyWord(event)
@@ -75,12 +75,12 @@ package struct EventAppended: FactPayload {
 
     /// Strips an event on every path at once: its timeline row, and its state row if it is the
     /// current one. The sealed body stays in the log until its segment is written anew.
-    private func redact<Store>(
+    private func redact(
         _ target: String,
         at position: StreamPosition,
         in room: RoomRow,
         _ head: inout RoomHeadRow,
-        _ rows: inout RowFolder<Store>
+        _ rows: inout RowFolder
     ) throws {
         guard let location = try rows[rows.keys.event(target)], location.room == room.number,
             let version = RoomVersion(rawValue: room.version),

@@ -30,8 +30,8 @@ package struct RoomCreated: FactPayload {
         creator = try reader.string()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let row = RoomRow(

@@ -74,8 +74,8 @@ package struct SendEvent: CommandPayload {
     package var relieves: Bool { draft.redacts != nil }
     package var largestContent: Int { draft.content.count }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard var head = try decider.head(roomID, members: checkedMember.map { [$0] } ?? []) else {
@@ -120,9 +120,9 @@ package struct SendEvent: CommandPayload {
         }
     }
 
-    private func check<Store, Keys>(
+    private func check(
         _ head: RoomHead,
-        in decider: inout Decider<Store, Keys>
+        in decider: inout Decider
     ) throws -> Check {
         if let target = draft.redacts {
             guard let event = try decider.placed(target, in: roomID) else {

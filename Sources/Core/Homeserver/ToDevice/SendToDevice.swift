@@ -73,8 +73,8 @@ package struct SendToDevice: CommandPayload {
     /// What is under way is not counted yet: a few may pass the cap together.
     package var scopes: [String] { [] }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         // Nobody who is gone is written to, and nobody is told that they are.
@@ -120,10 +120,10 @@ package struct SendToDevice: CommandPayload {
     }
 
     /// What makes room: the oldest messages of whoever fills most of the inbox.
-    private func tooMany<Store, Keys>(
+    private func tooMany(
         for device: String,
         _ load: Recipients.Load,
-        in decider: inout Decider<Store, Keys>
+        in decider: inout Decider
     ) throws -> [ToDevicePlace] {
         let place = DevicePlace(userID: target, deviceID: device)
         if decider.recipients.take(load, for: place) { return [] }

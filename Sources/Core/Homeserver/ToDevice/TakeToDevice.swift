@@ -29,8 +29,8 @@ package struct TakeToDevice: CommandPayload {
     package var scopes: [String] { [] }
     package var relieves: Bool { true }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let rows = decider.rows
@@ -65,8 +65,8 @@ package struct ToDeviceTaken: FactPayload {
         places = try reader.places()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         try rows.removeWaiting(places, of: userID, isDropped: false)

@@ -95,8 +95,8 @@ package struct ToDeviceSent: FactPayload {
         dropped = try reader.places()
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         try rows.removeWaiting(dropped, of: userID, isDropped: true)

@@ -31,8 +31,8 @@ package struct AccountDataSet: FactPayload {
         sealed = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         let key = rows.keys.accountData(userID, roomID, type)

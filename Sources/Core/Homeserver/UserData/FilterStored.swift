@@ -26,8 +26,8 @@ package struct FilterStored: FactPayload {
         sealed = Array(try reader.blob())
     }
 
-    package func fold<Store>(
-        into rows: inout RowFolder<Store>,
+    package func fold(
+        into rows: inout RowFolder,
         at place: FactPlace
     ) throws {
         rows.put(rows.keys.filter(userID, filterID), SealedRow(index: place.index, sealed: sealed))

@@ -66,8 +66,8 @@ package struct SetAccountData: CommandPayload {
     /// Only who replaces what they read has to wait for an entry under way that sets the item.
     private var item: String { "\(userID)\u{0}\(roomID)\u{0}\(type)" }
 
-    package func decide<Store, Keys>(
-        in decider: inout Decider<Store, Keys>,
+    package func decide(
+        in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         let item = item

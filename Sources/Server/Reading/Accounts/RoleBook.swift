@@ -53,7 +53,7 @@ package final class RoleBook: Sendable {
 
 /// Roles and approvals, behind the read barrier.
 package struct AccessView: Sendable {
-    fileprivate let rows: NodeRows
+    fileprivate let rows: StateReader
 
     package func roleRow(of user: String) throws -> RoleRow { try rows.roleRow(of: user) }
     package func erasures() throws -> [(id: String, row: ErasureRow)] { try rows.erasures() }

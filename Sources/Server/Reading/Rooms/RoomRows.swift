@@ -11,11 +11,11 @@ import Sync
 struct RoomRows {
     let roomID: String
     let room: RoomRow
-    let reader: NodeRows
+    let reader: StateReader
     let renderer: EventRenderer
     let version: RoomVersion?
 
-    init(_ roomID: String, _ room: RoomRow, _ reader: NodeRows, _ renderer: EventRenderer) {
+    init(_ roomID: String, _ room: RoomRow, _ reader: StateReader, _ renderer: EventRenderer) {
         self.roomID = roomID
         self.room = room
         self.reader = reader

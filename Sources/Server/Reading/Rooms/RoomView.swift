@@ -7,7 +7,7 @@ import Projections
 /// carries, and for what no command decides. All of it stands in the parts of the state that no key
 /// closes.
 package struct RoomView: Sendable {
-    private let rows: NodeRows
+    private let rows: StateReader
     private let room: RoomRow
     private let view: ReadView
 

@@ -36,7 +36,7 @@ struct SeededFolder {
             infoLog: { _, _ in },
             backgroundError: { _ in }
         )
-        var logs: [PartitionID: MessageLog<RocksKeyValueStore>] = [:]
+        var logs: [PartitionID: MessageLog] = [:]
         /// Behind a record that was lost where the snapshot was made, the others know better.
         /// So they do of the record, where a loss does not show in the snapshot's history.
         var ended: Set<PartitionID> = [.audit]

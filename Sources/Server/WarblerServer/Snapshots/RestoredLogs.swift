@@ -27,9 +27,9 @@ struct RestoredLogs {
     private let wrapper: WrapKey
     private var restoration: Restoration
     private var batch = WriteBatch()
-    private var keyLog: MessageLog<RocksKeyValueStore>?
+    private var keyLog: MessageLog?
     private var keys: [SnapshotKey] = []
-    private var logs: [PartitionID: MessageLog<RocksKeyValueStore>] = [:]
+    private var logs: [PartitionID: MessageLog] = [:]
     /// What took access away behind the moment: the last of its kind for each account and device.
     private var revocations: [PartitionID: [String: Fact]] = [:]
     /// Devices that published keys to be handed out, by their users.

@@ -29,7 +29,7 @@ struct SurvivorSource: RestoreSource {
     private let cut: LogCut<RocksView>
     private let tails: [PartitionID: Tail]
     /// Folded to the end, which the rows that are served may not have reached.
-    private let keys: StateReader<RocksKeyValueStore>
+    private let keys: StateReader
     /// Up to when a partition is whole, at least.
     let wholeUntil: [PartitionID: HybridTimestamp]
     /// How many records are known to be damaged here, or to be missing at the end.

@@ -93,7 +93,7 @@ extension Simulation {
 
     func timeline(
         of room: Population.Room,
-        _ rows: StateReader<some KeyValueReader>
+        _ rows: StateReader
     ) throws -> [String] {
         guard let row = try rows.room(room.id) else { return [] }
         var events: [String] = []
