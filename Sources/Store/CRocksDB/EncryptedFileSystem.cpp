@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "EncryptedFiles.h"
+#include "WriteAheadFile.h"
 #include "include/CRocksDB.h"
 
 namespace warbler {
@@ -31,6 +32,8 @@ bool EndsWith(const std::string& text, const std::string& end) {
     return text.size() >= end.size() &&
            text.compare(text.size() - end.size(), end.size(), end) == 0;
 }
+
+bool IsWriteAhead(const std::string& path) { return ClassOfFile(path) == WDB_CLASS_LOG; }
 
 // Pages read without going through a buffer could not be decrypted in place.
 IOStatus RefuseMapped(const FileOptions& options) {
@@ -96,7 +99,7 @@ IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
         filled += part.size();
     }
     if (filled == 0) return IOStatus::OK();
-    const bool is_log = ClassOfFile(path) == WDB_CLASS_LOG;
+    const bool is_log = IsWriteAhead(path);
     if (filled < kHeaderBytes) {
         // A log torn while it was being created holds no record anybody was promised.
         if (is_log) return IOStatus::OK();
@@ -139,11 +142,13 @@ IOStatus EncryptedFileSystem::NewSequentialFile(const std::string& path,
     std::unique_ptr<FSSequentialFile> file;
     status = target()->NewSequentialFile(path, Buffered(options), &file, debug);
     if (!status.ok()) return status;
+    uint64_t end = UINT64_MAX;
     if (stream) {
         status = file->Skip(kHeaderBytes);
+        if (status.ok() && IsWriteAhead(path)) status = EndOfWriteAheadFile(*target(), path, &end);
         if (!status.ok()) return status;
     }
-    result->reset(new EncryptedSequentialFile(std::move(file), std::move(stream)));
+    result->reset(new EncryptedSequentialFile(std::move(file), std::move(stream), end));
     return IOStatus::OK();
 }
 
@@ -177,6 +182,12 @@ IOStatus EncryptedFileSystem::NewWritableFile(const std::string& path, const Fil
     std::unique_ptr<FSWritableFile> file;
     IOStatus status = target()->NewWritableFile(path, Buffered(options), &file, debug);
     if (!status.ok()) return status;
+    if (IsWriteAhead(path)) {
+        std::unique_ptr<rocksdb::FSRandomRWFile> places;
+        status = target()->NewRandomRWFile(path, Buffered(options), &places, debug);
+        if (!status.ok()) return status;
+        file = std::make_unique<WriteAheadFile>(std::move(file), std::move(places));
+    }
     result->reset(new EncryptedWritableFile(std::move(file), key, std::move(header)));
     return IOStatus::OK();
 }
@@ -222,7 +233,8 @@ IOStatus EncryptedFileSystem::NewMemoryMappedFileBuffer(
 
 IOStatus EncryptedFileSystem::GetFileSize(const std::string& path, const IOOptions& options,
                                           uint64_t* size, IODebugContext* debug) {
-    IOStatus status = target()->GetFileSize(path, options, size, debug);
+    IOStatus status = IsWriteAhead(path) ? EndOfWriteAheadFile(*target(), path, size)
+                                         : target()->GetFileSize(path, options, size, debug);
     if (status.ok()) *size = *size < kHeaderBytes ? 0 : *size - kHeaderBytes;
     return status;
 }

@@ -36,13 +36,14 @@ IOStatus Decrypt(const CTRStream& stream, uint64_t offset, Slice* result, char* 
 // MARK: sequential
 
 EncryptedSequentialFile::EncryptedSequentialFile(std::unique_ptr<FSSequentialFile> file,
-                                                 std::unique_ptr<CTRStream> stream)
-    : file_(std::move(file)), stream_(std::move(stream)) {}
+                                                 std::unique_ptr<CTRStream> stream, uint64_t end)
+    : file_(std::move(file)), stream_(std::move(stream)), end_(end) {}
 
 IOStatus EncryptedSequentialFile::Read(size_t count, const IOOptions& options, Slice* result,
                                        char* scratch, IODebugContext* debug) {
     *result = Slice(scratch, 0);
-    if (!stream_) return IOStatus::OK();
+    if (!stream_ || offset_ >= end_) return IOStatus::OK();
+    count = std::min<uint64_t>(count, end_ - offset_);
     IOStatus status = file_->Read(count, options, result, scratch, debug);
     if (!status.ok()) return status;
     status = Decrypt(*stream_, offset_, result, scratch);

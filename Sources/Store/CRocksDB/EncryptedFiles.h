@@ -15,9 +15,9 @@ namespace warbler {
 
 class EncryptedSequentialFile : public rocksdb::FSSequentialFile {
  public:
-    // `file` stands right behind the header.
+    // `file` stands right behind the header. What it holds from `end` on is no data.
     EncryptedSequentialFile(std::unique_ptr<rocksdb::FSSequentialFile> file,
-                            std::unique_ptr<CTRStream> stream);
+                            std::unique_ptr<CTRStream> stream, uint64_t end);
     rocksdb::IOStatus Read(size_t count, const rocksdb::IOOptions& options, rocksdb::Slice* result,
                            char* scratch, rocksdb::IODebugContext* debug) override;
     rocksdb::IOStatus Skip(uint64_t count) override;
@@ -27,6 +27,7 @@ class EncryptedSequentialFile : public rocksdb::FSSequentialFile {
     std::unique_ptr<rocksdb::FSSequentialFile> file_;
     std::unique_ptr<CTRStream> stream_;
     uint64_t offset_ = kHeaderBytes;
+    const uint64_t end_;
 };
 
 class EncryptedRandomAccessFile : public rocksdb::FSRandomAccessFile {

@@ -17,6 +17,7 @@ except ImportError:
     AES = None
 
 HEADER_BYTES = 4_096
+END_MARK = b"WBLEND1."
 MAGIC = b"WBLENC1\0"
 DATA_KEY = 1
 
@@ -146,9 +147,18 @@ def backdate(node, days):
     path.write_bytes(ring.sealed())
 
 
+def written(path):
+    """The bytes of a file, without the room of a write-ahead file that was not closed."""
+    data = Path(path).read_bytes()
+    if Path(path).suffix != ".log" or not data.endswith(bytes(16)):
+        return data
+    before = data.rstrip(b"\0")
+    return before[: -len(END_MARK)] if before.endswith(END_MARK) else data[: len(before) + 16]
+
+
 def open_file(path, keys):
     """The plain bytes of a database file (Specs/Formats/EncryptedFile.md); None if it is none."""
-    data = Path(path).read_bytes()
+    data = written(path)
     if len(data) < HEADER_BYTES or data[:8] != MAGIC:
         return None
     header = data[:HEADER_BYTES]

@@ -4,7 +4,7 @@ Written from `Specs/Formats` and RocksDB's `log_format.h`: blocks of 32 KiB hold
 write holds rows, and a row of family 1 is a record under its partition and index.
 """
 
-from .layer_one import HEADER_BYTES, data_keys, open_file
+from .layer_one import HEADER_BYTES, data_keys, open_file, written
 
 BLOCK_BYTES = 32_768
 PIECE_HEAD_BYTES = 7
@@ -25,6 +25,12 @@ class Write:
         self.blocks = blocks
         self.records = records
         self.end = end
+
+
+def largest(node):
+    """The file that holds most of a stopped or killed node's log, and how many bytes were written to it."""
+    sizes = {path: len(written(path)) for path in (node.data / "log").glob("*.log")}
+    return max(sizes.items(), key=lambda each: each[1])
 
 
 def writes(node, path):

@@ -128,11 +128,6 @@ def lost_end(context):
     context.note(f"{len(words)} partitions, {len(late) - len(kept)} of {len(late)} sends given up")
 
 
-def _write_ahead_file(node):
-    """The one that holds the end of a killed node's log."""
-    return max((node.data / "log").glob("*.log"), key=lambda path: path.stat().st_size)
-
-
 def _flip(path, byte):
     with open(path, "r+b") as file:
         file.seek(byte)
@@ -148,8 +143,8 @@ def flipped_bit(context):
     room = anna.create_room(name="Room")
     sent = _talk(anna, room, "m", 2_000)
     node.kill()
-    wal = _write_ahead_file(node)
-    byte = wal.stat().st_size * 3 // 10
+    wal, size = write_ahead.largest(node)
+    byte = size * 3 // 10
     at_stake = write_ahead.at_stake(write_ahead.writes(node, wal), byte)
     assert 0 < len(at_stake) < 300, f"{len(at_stake)} records reach into one block"
     _flip(wal, byte)

@@ -358,9 +358,9 @@ def _put(copy, node):
 
 def _lose_keys(node):
     """Damages records of the key partition, and accepts that they are lost."""
-    wal = max((node.data / "log").glob("*.log"), key=lambda path: path.stat().st_size)
+    wal, size = write_ahead.largest(node)
     writes = write_ahead.writes(node, wal)
-    for byte in range(write_ahead.HEADER_BYTES + 99, wal.stat().st_size, write_ahead.BLOCK_BYTES):
+    for byte in range(write_ahead.HEADER_BYTES + 99, size, write_ahead.BLOCK_BYTES):
         hit = [index for name, index in write_ahead.at_stake(writes, byte) if name == "keys"]
         # The server's own are in the first ones.
         if hit and min(hit) > 3:

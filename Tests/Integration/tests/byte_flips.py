@@ -19,6 +19,7 @@ import threading
 from urllib.parse import quote
 
 from harness import answers, write_ahead
+from harness.layer_one import written
 from harness.node import Node, NotReady
 from harness.scene import Scene
 from harness.suite import test
@@ -125,7 +126,7 @@ class Trials:
             kind, count = trial
             chance = random.Random(f"{self.seed} {kind} {count}")
             path = chance.choice(self.files[kind])
-            bit = chance.randrange(path.stat().st_size * 8)
+            bit = chance.randrange(len(written(path)) * 8)
             try:
                 outcome = self._try(folder, path, bit)
             except AssertionError as problem:

@@ -7,6 +7,7 @@ import signal
 
 from harness.cluster import Cluster
 from harness.history import History
+from harness.layer_one import written
 from harness.loops import LoopDisk, require
 from harness.matrix import now
 from harness.network import Network
@@ -143,11 +144,11 @@ def flipped_bits(context):
         # Past the header, which names the key: a wrong key is people's to judge.
         files = [
             file for file in (node.data / "log").iterdir()
-            if file.suffix in (".log", ".sst") and file.stat().st_size > HEADER
+            if file.suffix in (".log", ".sst") and len(written(file)) > HEADER
         ]  # fmt: skip
         hit = chance.choice(files)
         with open(hit, "r+b") as file:
-            place = chance.randrange(HEADER, hit.stat().st_size)
+            place = chance.randrange(HEADER, len(written(hit)))
             file.seek(place)
             byte = file.read(1)[0]
             file.seek(place)

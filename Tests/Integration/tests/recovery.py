@@ -125,7 +125,7 @@ def decider_without_disk(context):
 def decider_without_end(context):
     two, anna, room, said = _pair(context)
     first, second = two.nodes.values()
-    log = max((first.data / "log").glob("*.log"), key=lambda one: one.stat().st_size)
+    log, _ = write_ahead.largest(first)
     content = bytearray(log.read_bytes())
     # Behind what people were promised may lie a clock floor, or a line that nobody has heard of yet.
     promised = [one for one in write_ahead.writes(first, log) if any(name.isdigit() for name, _ in one.records)]
@@ -159,8 +159,8 @@ def damaged_remains(context):
         one.stop()
     copy = context.scratch / "copy"
     shutil.copytree(node.data, copy)
-    wal = max((node.data / "log").glob("*.log"), key=lambda path: path.stat().st_size)
-    writes, size = write_ahead.writes(node, wal), wal.stat().st_size
+    wal, size = write_ahead.largest(node)
+    writes = write_ahead.writes(node, wal)
     blocks = range(write_ahead.HEADER_BYTES + 99, size, write_ahead.BLOCK_BYTES)
     hit = [byte for byte in blocks if "keys" in dict(write_ahead.at_stake(writes, byte))]
     # While the others were stopped, records may have come that nobody agreed to: they are no loss.

@@ -62,7 +62,9 @@ final class WrittenLog {
             let turn = number % logs.count
             var batch = WriteBatch()
             if number < terms {
-                places.append(try content(of: try writeAheadFile()).count)
+                // An open file ends in a mark of 8 bytes, and room.
+                let last = try content(of: try writeAheadFile()).lastIndex { $0 != 0 }
+                places.append(last.map { $0 - 7 } ?? 0)
                 let term = logs[0].hardState.term.next
                 logs[0].setHardState(term: term, vote: .none, into: &batch)
             } else {
