@@ -44,6 +44,8 @@ struct HostLoop {
         let store: @Sendable (LogBatch) -> Void
         /// Sends what needs no disk, or has it behind it.
         let send: @Sendable (HostOutput) -> Void
+        /// Has the log read for a follower.
+        let read: @Sendable (LogRead) -> Void
         /// Told the clock of each turn, before its rows can be read.
         let observe: @Sendable (HybridTimestamp) -> Void
         let rows: any KeyValueStore
@@ -137,6 +139,7 @@ struct HostLoop {
             if log.entries > 0 { entries = max(log.entries, entries * 7 / 8) }
         }
         if output.hasPeerMessages { effects.send(output) }
+        for read in output.logReads { effects.read(read) }
         effects.observe(output.clock)
         if !output.state.isEmpty { try effects.rows.write(output.state, sync: false) }
         effects.goesOn()

@@ -27,11 +27,14 @@ final class HostThread: @unchecked Sendable {
         thread.join()
     }
 
-    /// Takes news from a thread that has the time for a pass.
-    func bring(_ item: HostLoop.Item) {
-        guard inbox.putOrBorrow(item) else { return }
+    /// Takes news from a thread that has the time for a pass. False when the host is gone and they went nowhere.
+    @discardableResult
+    func bring(_ item: HostLoop.Item) -> Bool {
+        let reception = inbox.putOrBorrow(item)
+        guard reception == .borrowed else { return reception == .put }
         if !pass([item]) { inbox.close() }
         inbox.giveBack(due: loop.due, lends: loop.isCalm)
+        return true
     }
 
     private func run() {

@@ -34,19 +34,26 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
         return true
     }
 
-    /// Puts an item in, unless the owner sleeps and lends its work. Then it is true: the caller does with the item
-    /// what the owner would, and calls `giveBack`.
-    package func putOrBorrow(_ item: Item) -> Bool {
+    package enum Reception: Sendable {
+        case put
+        /// The caller does with the item what the owner would, and calls `giveBack`.
+        case borrowed
+        /// The owner is gone.
+        case closed
+    }
+
+    /// Puts an item in, unless the owner sleeps and lends its work.
+    package func putOrBorrow(_ item: Item) -> Reception {
         condition.lock()
         defer { condition.unlock() }
-        guard !isClosed else { return false }
+        guard !isClosed else { return .closed }
         guard case .sleeps(let end, lends: true) = owner else {
             items.append(item)
             wakeOwner()
-            return false
+            return .put
         }
         owner = .lent(until: end, isAwaited: false)
-        return true
+        return .borrowed
     }
 
     /// The borrowed work is done.

@@ -59,6 +59,8 @@ enum NodeBounds {
     /// node that comes back is sent the tails of dozens of logs at once.
     static let inflightBytes = 64 << 20
     static let appendBytes = 256 << 10
+    /// Read from the disk for one message to a follower: all others wait while it is encoded and encrypted.
+    static let catchUpReadBytes = 128 << 10
     /// Entries read at once in a replay.
     static let applyingBytes = 1 << 20
     /// Fewer are folded once more in less time than their rows take to the disk.
@@ -96,6 +98,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     let host: HostThread
     let storage: StorageThread
     let liveness: LivenessThread
+    let catchUp = CatchUpThread()
     let shared: NodeShared
     package let time: NodeTime
     let writeMark: @Sendable ([MarkEntry]) throws -> Void
@@ -155,6 +158,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         effects = HostLoop.Effects(
             store: { storage.submit($0) },
             send: { send($0.peers) },
+            read: { [catchUp] in catchUp.inbox.put($0) },
             observe: { shared.observe($0) },
             rows: state,
             entropy: entropy,
@@ -200,41 +204,6 @@ package final class Node<Store: KeyValueStore>: Sendable {
     }
 
     // MARK: Commands
-
-    /// Sends a command to the leader of a partition. `done` is called once, within a turn: it
-    /// must be quick and must not block.
-    package func submit(
-        _ command: Command,
-        to partition: PartitionID,
-        _ done: @escaping @Sendable (CommandOutcome) -> Void
-    ) {
-        submit(done) { .command(partition, command, after: $0, token: $1) }
-    }
-
-    /// Sends receipts to the leader of their room's partition, which records them with others.
-    package func submit(
-        _ receipts: ReceiptsSet,
-        to partition: PartitionID,
-        _ done: @escaping @Sendable (CommandOutcome) -> Void
-    ) {
-        submit(done) { .receipts(partition, receipts, after: $0, token: $1) }
-    }
-
-    private func submit(
-        _ done: @escaping @Sendable (CommandOutcome) -> Void,
-        _ input: (_ after: HybridTimestamp, _ token: UInt64) -> HostInput
-    ) {
-        let token = shared.register(command: done)
-        if !host.inbox.put(.input(input(shared.clock, token))) {
-            shared.answer([.command(token: token, .unavailable("the node is stopping"))])
-        }
-    }
-
-    package func submit(_ command: Command, to partition: PartitionID) async -> CommandOutcome {
-        await withCheckedContinuation { continuation in
-            submit(command, to: partition) { continuation.resume(returning: $0) }
-        }
-    }
 
     /// An ID for a command that comes without a transaction of its own.
     package func mintCommandID() -> CommandID { shared.mintCommandID() }
@@ -321,6 +290,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         let stored = try recover(mark: mark, willBegin: willBegin, progress: progress)
         storage.start()
         host.start { [self] in loop(floor: stored.floor) }
+        catchUp.start { [host] in host.inbox.put(.input($0)) }
         liveness.start { [self] in livenessLoop(stored) }
         try open(stored, progress)
         let isServing = Semaphore()
@@ -514,6 +484,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         maker.raft.usesStoreLiveness = true
         maker.raft.batchesAppends = true
         maker.raft.delaysCommits = true
+        maker.raft.catchUpReadBytes = NodeBounds.catchUpReadBytes
         maker.raft.vouchTicks = Int(settings.host.vouchTicks)
         // Only where a log begins is in it: what the log says is all there is.
         maker.raft.repeatsSnapshots = true
@@ -580,6 +551,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     package func stop() {
         liveness.stop()
         host.stop()
+        catchUp.stop()
         storage.stop()
         // The storage thread finished what it had: some of it may be recorded.
         shared.answerAll(.outcomeUnknown)

@@ -42,10 +42,14 @@ package final class SteppedNode<Store: KeyValueStore> {
     // MARK: The host
 
     /// When the host has something to do: nanoseconds of the node's monotonic clock, 0 for now.
-    package var due: UInt64 { node.host.inbox.isEmpty ? host.due : 0 }
+    package var due: UInt64 { node.host.inbox.isEmpty && node.catchUp.inbox.isEmpty ? host.due : 0 }
 
     /// One pass over everything that came in. Throws what would end the process.
     package func pass() throws {
+        // Behind all that came since they were asked for: that may have made them useless.
+        var reads: [LogRead] = []
+        _ = node.catchUp.inbox.take(into: &reads, until: 0)
+        for read in reads { node.host.inbox.put(.input(read.run())) }
         items.removeAll(keepingCapacity: true)
         _ = node.host.inbox.take(into: &items, until: 0)
         _ = try host.pass(items)

@@ -40,6 +40,11 @@ package final class OwnThread: @unchecked Sendable {
     package func detach() { pthread_detach(handle) }
 }
 
+/// Has the calling thread, and no other, stand back behind the others of the machine, by up to 19.
+package func standBack(by niceness: Int32) {
+    setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, niceness)
+}
+
 /// The one thread of an object that is started some time after it was made, if ever.
 package final class HeldThread: Sendable {
     private let thread = Mutex<OwnThread?>(nil)

@@ -125,8 +125,7 @@ package final class WorkerPool: Sendable {
     }
 
     private func run() {
-        // Of this thread alone.
-        if niceness > 0 { setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, niceness) }
+        if niceness > 0 { standBack(by: niceness) }
         while true {
             bell.wait()
             while let job = state.withLock({ $0.take() }) { job() }

@@ -5,7 +5,7 @@ extension RaftCore {
     var hasReady: Bool { mutating get { isAnythingOwed } }
 
     private var isAnythingOwed: Bool {
-        if owesAppends { return true }
+        if owesAppends || !catchUps.isEmpty { return true }
         if !messages.isEmpty || !messagesAfterAppend.isEmpty || !ownAfterAppend.isEmpty {
             return true
         }
@@ -45,8 +45,10 @@ extension RaftCore {
             droppedReads: droppedReads,
             append: append,
             apply: apply,
-            messages: messages
+            messages: messages,
+            catchUps: catchUps
         )
+        catchUps = []
         readStates = []
         droppedReads = []
         messages = []

@@ -126,13 +126,6 @@ extension RaftCore {
         owesAppends = true
     }
 
-    mutating func allowCatchUp(bytes: Int) {
-        catchUpRoom = bytes
-        guard owesCatchUp, bytes > 0 else { return }
-        owesCatchUp = false
-        owesAppends = true
-    }
-
     private mutating func hasNews(for position: Int) -> Bool {
         tracker.members[position].next <= log.lastIndex
             || tracker.members[position].canUse(commit: log.committed)
@@ -155,50 +148,66 @@ extension RaftCore {
         if tracker.members[position].isPaused { return false }
         // With a full window only empty appends go out. If all that filled it was lost, one of
         // them gets through in the end, and its answer empties the window.
-        let isThrottled =
-            tracker.members[position].state == .replicate
-            && tracker.members[position].inflight.isFull
+        let isThrottled = tracker.members[position].isThrottled
         let isStored = next < log.unstable.offset
         // Before a term is looked up: far back in the log, that is a read from the disk.
         if isThrottled, !evenIfEmpty, log.reaches(next) { return false }
-        if !isThrottled, isStored, catchUpRoom <= 0, log.reaches(next) {
-            owesCatchUp = true
+        if !isThrottled, isStored, log.reaches(next), putsOffReading(for: position) {
             // Nothing is said in vain: whoever probes waits for an answer after each message.
             return false
         }
-        let previous = next.previous
-        let found = log.term(at: previous)
-        if found == .faulty { log.miss(previous) }
-        guard log.reaches(next), case .term(let previousTerm) = found else {
+        let maxBytes = min(settings.maxMessageBytes, isStored ? catchUpRoom : .max)
+        guard let found = nextEntries(for: position, maxBytes: isThrottled ? nil : maxBytes) else {
             return sendSnapshot(to: position)
         }
-        var entries: [Entry] = []
-        if !isThrottled, next <= log.lastIndex {
-            do {
-                let room = isStored ? catchUpRoom : .max
-                entries = try log.entries(from: next, maxBytes: min(settings.maxMessageBytes, room))
-            } catch {
-                if case .faulty(let index) = error { log.miss(index) }
-                return sendSnapshot(to: position)
-            }
-        }
-        if entries.isEmpty, !evenIfEmpty { return false }
-        var message = Message(.append, to: tracker.members[position].id)
-        message.index = previous
-        message.logTerm = previousTerm
-        message.commit = log.committed
-        message.needsNoAnswer =
-            !needsAnswer && entries.isEmpty && !isThrottled
+        if found.entries.isEmpty, !evenIfEmpty { return false }
+        let needsNoAnswer =
+            !needsAnswer && found.entries.isEmpty && !isThrottled
             && tracker.members[position].state == .replicate
+        let bytes = sendAppend(found, to: position, needsNoAnswer: needsNoAnswer)
+        if isStored { catchUpRoom -= bytes }
+        return true
+    }
+
+    /// Nil where the log does not reach back to them, or is damaged there.
+    ///
+    /// - Parameter maxBytes: nil for none of them: only the term that they follow.
+    mutating func nextEntries(for position: Int, maxBytes: Int?) -> NextEntries? {
+        let next = tracker.members[position].next
+        let found = log.term(at: next.previous)
+        if found == .faulty { log.miss(next.previous) }
+        guard log.reaches(next), case .term(let term) = found else { return nil }
+        guard let maxBytes else { return NextEntries(previousTerm: term, entries: []) }
+        do {
+            let entries = try log.entries(from: next, maxBytes: maxBytes)
+            return NextEntries(previousTerm: term, entries: entries)
+        } catch {
+            if case .faulty(let index) = error { log.miss(index) }
+            return nil
+        }
+    }
+
+    /// Sends a member its next entries. Returns the bytes of their payloads.
+    @discardableResult
+    mutating func sendAppend(
+        _ next: NextEntries,
+        to position: Int,
+        needsNoAnswer: Bool = false
+    ) -> Int {
+        let entries = next.entries
+        var message = Message(.append, to: tracker.members[position].id)
+        message.index = tracker.members[position].next.previous
+        message.logTerm = next.previousTerm
+        message.commit = log.committed
+        message.needsNoAnswer = needsNoAnswer
         var bytes = 0
         for entry in entries { bytes += entry.payload.count }
-        if isStored { catchUpRoom -= bytes }
         let count = entries.count
         message.entries = entries
         send(message)
         tracker.members[position].sent(entries: count, bytes: bytes)
         tracker.members[position].sent(commit: log.committed)
-        return true
+        return bytes
     }
 
     mutating func broadcastHeartbeat() {

@@ -58,6 +58,8 @@ struct RaftCore {
     var catchUpRoom = Int.max
     /// A follower needs stored entries, and there was no room to read them.
     var owesCatchUp = false
+    /// To be handed out by the next `Ready`.
+    var catchUps: [CatchUp] = []
     /// Reads came in since the last heartbeats that could confirm them.
     var hasUnaskedReads = false
 

@@ -239,6 +239,11 @@ extension RaftNode {
     /// Whether a follower waits for `allowCatchUp`.
     package var owesCatchUp: Bool { core.owesCatchUp }
 
+    /// Sends what was read for a follower, unless things have changed meanwhile.
+    package mutating func send(_ found: NextEntries?, for catchUp: CatchUp) {
+        core.send(found, for: catchUp)
+    }
+
     /// Whether followers wait for `tellCommit()`, or for the next append (`delaysCommits`).
     package var owesCommit: Bool { core.owesCommit }
 

@@ -39,6 +39,9 @@ package struct RaftSettings: Sendable {
     /// With `batchesAppends`: who has all entries hears of a commit with the next append, or when `tellCommit()`
     /// says so.
     package var delaysCommits = false
+    /// Production: entries that are not in memory are read for followers by somebody else (`Ready.catchUps`), so many
+    /// bytes at once.
+    package var catchUpReadBytes: Int?
     /// Append messages under way to one follower.
     package var maxInflightMessages = 256
     /// Payload bytes under way to one follower; 0 means no limit. The last message may exceed it.

@@ -17,6 +17,8 @@ package struct Ready: Sendable {
     /// Promises nothing that is not durable: may leave before `append` is done.
     /// With `asyncWrites` off it also holds what must leave after.
     package var messages: [Message] = []
+    /// With `catchUpReadBytes`: what is to be read for followers.
+    package var catchUps: [CatchUp] = []
 
     package var entries: [Entry] { append?.entries ?? [] }
     package var snapshot: SnapshotMetadata? { append?.snapshot }

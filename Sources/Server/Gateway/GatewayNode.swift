@@ -8,11 +8,14 @@ package import Primitives
 import Threads
 
 /// The node as far as the gateway changes it, whatever store is below: there is no other way for a
-/// request to change anything than `submit` and `submitReceipts`. Reads go through `ReadService`.
+/// request to change anything than `submit`, `bring` and `submitReceipts`. Reads go through `ReadService`.
 package struct GatewayNode: Sendable {
     package let map: PartitionMap
     /// Calls back once, from a thread that must not be held up.
     package let submit:
+        @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
+    /// The same where no lock is held: the turn may be run at once, by the caller.
+    package let bring:
         @Sendable (Command, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
     package let submitReceipts:
         @Sendable (ReceiptsSet, PartitionID, @escaping @Sendable (CommandOutcome) -> Void) -> Void
@@ -35,6 +38,7 @@ package struct GatewayNode: Sendable {
         map = node.map
         lag = { node.lagMilliseconds($0) }
         submit = { node.submit($0, to: $1, $2) }
+        bring = { node.bring($0, to: $1, $2) }
         submitReceipts = { node.submit($0, to: $1, $2) }
         tell = { node.tell($0) }
         whenSpent = { node.whenSpent($0) }

@@ -28,7 +28,7 @@ struct AppendRoute: Sendable {
             action: .appendRecord(AppendRecord(bytes: request.body))
         )
         let partition = node.map.partition(of: request.parameters["userId"] ?? "")
-        node.submit(command, to: partition) { outcome in
+        node.bring(command, to: partition) { outcome in
             switch outcome {
             case .answered(_, let index):
                 let text = "{\"position\":\(index.raw)}"

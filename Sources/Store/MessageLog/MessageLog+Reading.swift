@@ -80,6 +80,15 @@ extension MessageLog {
         return found
     }
 
+    package func isCached(_ index: LogIndex) -> Bool { cache.holds(index) }
+
+    /// For another thread, to read what is durable: a copy that shared the cache would have the next append copy it.
+    package var withoutCache: MessageLog {
+        var log = self
+        log.cache.removeAll()
+        return log
+    }
+
     // MARK: the store
 
     func check(_ index: LogIndex) throws(LogError) {

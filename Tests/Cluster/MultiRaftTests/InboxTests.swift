@@ -29,7 +29,7 @@ struct InboxTests {
         }
 
         func bring(_ item: Int, due: UInt64? = nil) -> Bool {
-            guard inbox.putOrBorrow(item) else { return false }
+            guard inbox.putOrBorrow(item) == .borrowed else { return false }
             var batch = [item]
             work(on: &batch)
             inbox.giveBack(due: due, lends: true)

@@ -10,6 +10,9 @@ struct TestGroup {
     var droppedReads: [[UInt64]]
     /// Sent and not yet delivered.
     var network: [Message] = []
+    /// Asked for and not yet read, unless `readsAtOnce`.
+    var catchUps: [CatchUp] = []
+    var readsAtOnce = true
     /// Whatever this says about a message: false loses it.
     var passes: @Sendable (Message) -> Bool = { _ in true }
 
@@ -70,6 +73,11 @@ struct TestGroup {
             network += ready.messages
             reads[place] += ready.readStates
             droppedReads[place] += ready.droppedReads
+            if !readsAtOnce { catchUps += ready.catchUps }
+            for catchUp in ready.catchUps where readsAtOnce {
+                let found = catchUp.read(from: nodes[place].reader)
+                nodes[place].send(found, for: catchUp)
+            }
             if let task = ready.append {
                 nodes[place].reader.write(task)
                 network += task.responses

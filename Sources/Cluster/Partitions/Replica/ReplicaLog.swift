@@ -41,6 +41,8 @@ package struct ReplicaLog: LogReader, Sendable {
         }
     }
 
+    package func isInMemory(_ index: LogIndex) -> Bool { log.isCached(index) }
+
     /// A leader must be able to hand every record out. Where there is nobody to hand them to, and
     /// nobody else who could lead, a hole stops only what needs the record.
     package var isDamaged: Bool { !log.holes.isEmpty && configuration.members.count > 1 }

@@ -38,6 +38,8 @@ package enum HostInput: Sendable {
     case awaitReady([PartitionID], token: UInt64)
     /// The storage thread has this batch, and every one before it, on disk.
     case logSynced(batch: UInt64)
+    /// What came of a `LogRead`.
+    case logRead(PartitionID, CatchUp, NextEntries?)
     /// What nodes promised each other has changed. `now` is by the clock that it goes by.
     case support(NodeSupport, now: UInt64)
     /// What another node says of its replicas.
@@ -169,6 +171,8 @@ package struct HostOutput: Sendable {
     /// For other nodes: may leave at once. What rests on a batch comes out of the turn that is
     /// told that the batch is durable.
     package var messages: [(PartitionID, Message)] = []
+    /// Each is to be run, and the host told what it returns.
+    package var logReads: [LogRead] = []
     /// All else that is for other nodes: none of it rests on a disk.
     package var peerMessages: [(to: NodeID, message: PeerMessage)] = []
     /// The nodes that this host's partitions live on beside this one, when that changed.

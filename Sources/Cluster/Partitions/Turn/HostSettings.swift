@@ -36,7 +36,7 @@ package struct HostSettings: Sendable {
     /// Rows of one pass, in bytes, before the entries still to be applied wait for the next: a
     /// long replay must not be held in memory whole.
     package var passRowBytes = 16 << 20
-    /// What one pass reads from the log for followers that lag behind: everybody else waits meanwhile.
+    /// What one pass sends of the logs in memory to followers that lag behind: everybody else waits meanwhile.
     package var catchUpBytes = 64 << 10
     /// How often a leader looks whether other members are due.
     package var memberTicks: UInt64 = 10

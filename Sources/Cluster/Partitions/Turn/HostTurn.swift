@@ -395,6 +395,9 @@ package struct HostTurn: Sendable {
                     touched.insert(task.partition)
                 }
             }
+        case .logRead(let partition, let catchUp, let found):
+            with(partition) { $0.raft.send(found, for: catchUp) }
+            touched.insert(partition)
         case .support(let support, let now): take(support, now: now)
         case .pulse(let pulse):
             heard(pulse)
@@ -528,6 +531,7 @@ package struct HostTurn: Sendable {
                     output.answers.append(.read(token: token, nil))
                 }
                 output.messages.append(contentsOf: ready.messages.map { (id, $0) })
+                for catchUp in ready.catchUps { output.logReads.append(replica.read(for: catchUp)) }
                 if let task = ready.append {
                     let hasRows = try replica.write(task, into: &log)
                     let append = UnsyncedAppend(

@@ -36,10 +36,13 @@ package protocol LogReader {
     /// Whether some entry that others may need, or that is not applied yet, cannot be read. Such a
     /// replica votes and acknowledges but does not campaign. The default is false.
     var isDamaged: Bool { get }
+    /// Whether an entry and all behind it can be read without waiting for a disk. The default is false.
+    func isInMemory(_ index: LogIndex) -> Bool
 }
 
 extension LogReader {
     package var isDamaged: Bool { false }
+    package func isInMemory(_ index: LogIndex) -> Bool { false }
 }
 
 /// The longest prefix of at most `maxBytes`, but at least one entry.

@@ -12,6 +12,7 @@ class LogSource {
     ) throws(LogReadError) -> [Entry] { preconditionFailure("abstract") }
     func snapshot() -> SnapshotMetadata? { preconditionFailure("abstract") }
     var isDamaged: Bool { preconditionFailure("abstract") }
+    func isInMemory(_ index: LogIndex) -> Bool { preconditionFailure("abstract") }
 }
 
 /// Holds a reader. Shared by copies of a replica until one of them changes it.
@@ -29,4 +30,5 @@ final class LogBox<Log: LogReader>: LogSource {
     ) throws(LogReadError) -> [Entry] { try log.entries(range, maxBytes: maxBytes) }
     override func snapshot() -> SnapshotMetadata? { log.snapshot() }
     override var isDamaged: Bool { log.isDamaged }
+    override func isInMemory(_ index: LogIndex) -> Bool { log.isInMemory(index) }
 }

@@ -30,6 +30,8 @@ package struct Progress: Sendable {
     var confirmedCommit = LogIndex.zero
     /// The last epoch of support in which it said that it follows this leader.
     var supportEpoch: UInt64 = 0
+    /// Entries are being read for it (`CatchUp`).
+    var awaitsRead = false
     package internal(set) var inflight: InflightWindow
 
     init(id: ReplicaID, next: LogIndex, isLearner: Bool, limits: InflightWindow) {
@@ -41,6 +43,8 @@ package struct Progress: Sendable {
     }
 
     package var isPaused: Bool { state == .snapshot || isFlowPaused }
+    /// Its window has no room for more entries.
+    var isThrottled: Bool { state == .replicate && inflight.isFull }
 
     // MARK: States
 

@@ -19,7 +19,7 @@ extension Endpoint {
                 guard error.code == .badJSON else {
                     return responder.respond(call.gateway.response(to: error))
                 }
-                // Old rooms take some of it, and rows are not read on an event loop.
+                // Old rooms take some of it: to read which is nothing for an event loop.
                 call.gateway.run(call.request.template, responder) {
                     let content = try await call.content(in: try call.roomID())
                     call.sendMessage(content, responder)

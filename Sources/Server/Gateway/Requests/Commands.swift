@@ -64,7 +64,7 @@ extension Gateway {
             responder.respond(response(to: error))
             return
         }
-        node.submit(command, partition) { [self] outcome in
+        node.bring(command, partition) { [self] outcome in
             if case .answered(let answer, _) = outcome {
                 responder.respond(HTTPResponse(json: reply(answer).body))
                 return
