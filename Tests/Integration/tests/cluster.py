@@ -94,8 +94,9 @@ def members(context):
     asked = cluster.nodes["c"].cli("cluster", "remove", "2", input="no\n", check=False)
     assert asked.returncode == 1 and "Remove b (node 2, " in asked.stderr, asked
     cluster.nodes["c"].cli("cluster", "remove", "b", "--yes")
+    cluster.wait_until(lambda seen: seen["nodes_up"] == "3 of 3", cluster.nodes["c"])
     drained.wait_clean_exit(60)
-    cluster.wait_until(lambda seen: seen["nodes_up"] == "3 of 3")
+    cluster.wait_until(lambda seen: len(seen["nodes"]) == 3)
 
     # With two of three there is no third to lose.
     cluster.nodes["c"].cli("cluster", "can-stop")

@@ -67,17 +67,18 @@ struct ClusterView: Sendable {
         let picture = try picture()
         let nodes = try nodes(picture)
         let own = nodes.first { $0.id == picture.own }?.name ?? "node-\(picture.own)"
-        let up = nodes.count { picture.isUp($0.id) }
+        let members = nodes.filter { $0.row?.standing != .removed }
+        let up = members.count { picture.isUp($0.id) }
         let lost = picture.withoutQuorum.count
         let settings = links.compareSettings()
         let missing = filesMissing(picture)
         let record = record(nodes)
         let next =
-            missing.values.contains { $0 > 0 } && nodes.count > 2 && nodes.count == up
-            ? "wait until no files are missing before you remove a node" : advice(picture, nodes)
+            missing.values.contains { $0 > 0 } && members.count > 2 && members.count == up
+            ? "wait until no files are missing before you remove a node" : advice(picture, members)
         return [
             "seen_by": .string(own),
-            "nodes_up": .string("\(up) of \(nodes.count)"),
+            "nodes_up": .string("\(up) of \(members.count)"),
             "quorum": .string(
                 lost > 0
                     ? "no: \(lost) of \(picture.groups.count) partitions have none"
@@ -150,13 +151,13 @@ struct ClusterView: Sendable {
             "leads": .integer(Int64(seen?.leads ?? 0)),
             "behind": node.id == picture.own
                 ? 0 : seen?.behind.map { .integer(Int64($0)) } ?? "unknown",
-            "disk": .string(seen?.space == .enough ? "" : "nearly full"),
+            "disk": .string(seen.map { $0.space == .enough ? "" : "nearly full" } ?? "unknown"),
             "address": node.row.map { .string($0.description.address) } ?? .null,
         ]
     }
 
     private func advice(_ picture: ClusterPicture, _ nodes: [Known]) -> String {
-        let down = nodes.filter { $0.row?.standing != .removed && !picture.isUp($0.id) }
+        let down = nodes.filter { !picture.isUp($0.id) }
         if let first = down.first {
             // Whoever waits for its own copies is hardly the one to judge the others.
             guard picture.awaited == 0 else {
