@@ -319,7 +319,7 @@ package final class PushService: @unchecked Sendable {
             notice,
             badge: badge,
             setAt: pusher.setAt,
-            names: settings.tellsContent ? notice.map { view.names(of: $0) } : nil
+            details: settings.tellsContent ? notice.map { view.details(of: $0) } : nil
         )
         let (wish, serial) = (pusher.wish, pusher.serial)
         sent.add(1, ordering: .relaxed)

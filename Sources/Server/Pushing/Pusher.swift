@@ -105,7 +105,7 @@ extension PusherWish {
         _ notice: PushNotice?,
         badge: Int,
         setAt: UInt64,
-        names: PushNames?
+        details: PushDetails?
     ) -> [UInt8] {
         var device: JSONValue = [
             "app_id": .string(app), "pushkey": .string(pushKey),
@@ -119,14 +119,14 @@ extension PusherWish {
             told["event_id"] = .string(notice.eventID)
             told["room_id"] = .string(notice.roomID)
             told["prio"] = .string(isUrgent ? "high" : "low")
-            if let names, !wantsIDsOnly {
+            if let details, !wantsIDsOnly {
                 device["tweaks"] = .object(notice.tweaks)
                 told["type"] = .string(notice.type)
                 told["sender"] = .string(notice.sender)
-                told["sender_display_name"] = names.sender.map { .string($0) }
-                told["room_name"] = names.room.map { .string($0) }
+                told["sender_display_name"] = details.sender.map { .string($0) }
+                told["room_name"] = details.room.map { .string($0) }
                 told["user_is_target"] = notice.isInvitation ? true : nil
-                told["content"] = try? JSONValue(parsing: names.content, limits: .stored)
+                told["content"] = try? JSONValue(parsing: details.content, limits: .stored)
             }
         }
         told["devices"] = [device]

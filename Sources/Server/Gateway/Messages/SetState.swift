@@ -161,10 +161,12 @@ extension Call {
         guard aliases.count <= 100 else {
             throw MatrixError.invalidParam("At most 100 aliases")
         }
+        var seen: Set<RoomAlias> = []
         for text in aliases {
             guard let alias = RoomAlias(text) else {
                 throw MatrixError.invalidParam("This is no room alias")
             }
+            guard seen.insert(alias).inserted else { continue }
             guard try await latest(alias.raw).alias(alias.raw)?.roomID == roomID else {
                 throw MatrixError(.badAlias, "The alias does not point to this room")
             }

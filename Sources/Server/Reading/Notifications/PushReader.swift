@@ -46,7 +46,7 @@ package struct PushNotice: Sendable {
     }
 }
 
-package struct PushNames: Sendable {
+package struct PushDetails: Sendable {
     package let sender: String?
     package let room: String?
     /// A JSON object; empty where it cannot be read.
@@ -90,15 +90,14 @@ extension ReadView {
     }
 
     /// How people call whom and where an event comes from, and what it says by now.
-    package func names(of notice: PushNotice) -> PushNames {
+    package func details(of notice: PushNotice) -> PushDetails {
+        let room = try? rows(of: notice.roomID)
         func word(_ type: String, _ stateKey: String, _ name: String) -> String? {
-            guard let event = try? rows(of: notice.roomID)?.currentState(type, stateKey) else {
-                return nil
-            }
+            guard let event = try? room?.currentState(type, stateKey) else { return nil }
             return (try? JSONDocument(parsing: event.content).root)?[name]?.string
         }
-        let said = try? rows(of: notice.roomID)?.event(at: notice.position)
-        return PushNames(
+        let said = try? room?.event(at: notice.position)
+        return PushDetails(
             sender: word("m.room.member", notice.sender, "displayname"),
             room: word("m.room.name", "", "name"),
             content: said.map { Array($0.content) } ?? []
