@@ -47,8 +47,9 @@ class Context:
 
 
 class Test:
-    def __init__(self, name, body, seconds, seconds_long, long_only):
+    def __init__(self, name, body, seconds, seconds_long, long_only, waits):
         self.long_only = long_only
+        self.waits = waits
         self.name = name
         self.body = body
         self.seconds = seconds
@@ -58,11 +59,12 @@ class Test:
 _tests = []
 
 
-def test(name, *, seconds, seconds_long=None, long_only=False):
-    """Registers a test with the time it may take in CI and with --long; some take too long for CI."""
+def test(name, *, seconds, seconds_long=None, long_only=False, waits=False):
+    """Registers a test with the time it may take in CI and with --long; some take too long for CI. One that `waits`
+    spends a minute or more until some time is over, and leaves the cores to others meanwhile."""
 
     def register(body):
-        _tests.append(Test(name, body, seconds, seconds_long or seconds * 4, long_only))
+        _tests.append(Test(name, body, seconds, seconds_long or seconds * 4, long_only, waits))
         return body
 
     return register
@@ -95,15 +97,18 @@ def _run_in_turn(tests, long):
 
 
 def _run_beside(tests):
-    """Each in a process of its own, one more at once than there are cores: they wait more than they work. What
-    one prints is shown when it has ended."""
+    """Each in a process of its own, one more at once than there are cores: they wait more than they work. Those
+    that do little else have a lane beside. What one prints is shown when it has ended."""
     # The longest first: the last ones end together.
-    waiting = deque(sorted(tests, key=lambda each: -each.seconds))
-    lanes = (os.cpu_count() or 1) + 1
+    in_order = sorted(tests, key=lambda each: -each.seconds)
+    idle = deque(each for each in in_order if each.waits)
+    busy = deque(each for each in in_order if not each.waits)
+    queues = [idle] + [busy] * ((os.cpu_count() or 1) + 1)
+    lanes = len(queues)
     ended = queue.SimpleQueue()
     running = set()
 
-    def work(lane):
+    def work(lane, waiting):
         while waiting:
             try:
                 each = waiting.popleft()
@@ -124,14 +129,15 @@ def _run_beside(tests):
                 said = str(problem)
             ended.put((each, said))
 
-    for lane in range(lanes):
-        threading.Thread(target=work, args=(lane,), daemon=True).start()
+    for lane, waiting in enumerate(queues):
+        threading.Thread(target=work, args=(lane, waiting), daemon=True).start()
     try:
         for _ in tests:
             each, said = ended.get()
             yield each, *_tell(each, said)
     finally:
-        waiting.clear()
+        idle.clear()
+        busy.clear()
         for process in list(running):
             process.terminate()
 

@@ -170,7 +170,7 @@ async def _bot(node, password):
     await client.close()
 
 
-@test("one of three nodes whose clock is an hour off serves clients like the others", seconds=180)
+@test("one of three nodes whose clock is an hour off serves clients like the others", seconds=180, waits=True)
 def clocks(context):
     port = free_port()
     three = Cluster(context, 3, {**FEW, "server": {"public_base_url": f"http://127.0.0.1:{port}"}})
@@ -189,7 +189,10 @@ def clocks(context):
                     assert device_of(place, given["access_token"]) == app.device
 
 
-@test("Element X's engine logs in on the login page, renews its tokens, and stays in when a node dies", seconds=240)
+@test(
+    "Element X's engine logs in on the login page, renews its tokens, and stays in when a node dies",
+    seconds=240, waits=True,
+)
 def element_x(context):
     port = free_port()
     # Its tokens end soon: it renews them all the time.
@@ -307,7 +310,10 @@ def refused_late(context):
         list(pool.map(lambda each: late(*each), asked))
 
 
-@test("Element X's engine is still in after its person was locked, and after all was restored to two renewals ago", seconds=420)
+@test(
+    "Element X's engine is still in after its person was locked, and after all was restored to two renewals ago",
+    seconds=420, waits=True,
+)
 def locked_and_restored(context):
     port = free_port()
     server = {"public_base_url": f"http://127.0.0.1:{port}", "access_token_seconds": 5}

@@ -40,7 +40,7 @@ class Watcher:
             self.look(int(left * 1_000) + 1)
 
 
-@test("Presence: told to who shares a room, on any node, and a dead node has nobody", seconds=180)
+@test("Presence: told to who shares a room, on any node, and a dead node has nobody", seconds=180, waits=True)
 def presence(context):
     cluster = Cluster(context, 3, {"partitions": {"count": 8}})
     first, second, third = cluster.nodes.values()

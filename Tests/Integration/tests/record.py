@@ -134,7 +134,7 @@ def life(context):
     context.note(f"{size} lines")
 
 
-@test("the record takes a flood of failed logins as a few lines, while an administrator acts", seconds=240)
+@test("the record takes a flood of failed logins as a few lines, while an administrator acts", seconds=240, waits=True)
 def flood(context):
     # Each one gets as far as the account, where all but a few are refused without a hash.
     limits = {"login_per_account_per_second": 1, "login_per_account_burst": 3}
@@ -180,7 +180,10 @@ def flood(context):
     context.note(f"{len(guesses)} failed logins, {rate:.0f} a second, in {len(failed)} lines")
 
 
-@test("rsyslog, killed under load and away for long, lacks no line of the record", seconds=300, seconds_long=1_200)
+@test(
+    "rsyslog, killed under load and away for long, lacks no line of the record",
+    seconds=300, seconds_long=1_200, waits=True,
+)
 def syslog(context):
     receiver = Rsyslog(context.scratch / "rsyslog")
     cluster = Cluster(context, 3, settings={"audit": receiver.settings})
