@@ -25,7 +25,7 @@ def _files(folder):
     return {
         file.parent.name + file.name if len(file.parent.name) == 2 else file.name
         for file in folder.rglob("*")
-        if file.is_file() and "incoming" not in file.parts
+        if file.is_file() and "incoming" not in file.parts and file.suffix != ".part"
     }
 
 
