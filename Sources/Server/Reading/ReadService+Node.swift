@@ -31,7 +31,7 @@ extension ReadService {
                 // A call for each partition of a sync: none of a generic type's.
                 let positions = view.positions
                 return StoreView(
-                    AnyReader(view.store, damaged: damaged),
+                    WatchedReader(view.store, damaged: damaged),
                     spaces: view.spaces,
                     map: map,
                     withheld: view.withheld

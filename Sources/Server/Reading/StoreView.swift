@@ -5,7 +5,7 @@ package import Projections
 
 /// One consistent look at the rows of all partitions of this node.
 package struct StoreView: Sendable {
-    private let store: AnyReader
+    private let store: WatchedReader
     private let spaces: RowSpaces
     package let map: PartitionMap
     /// Partitions that are out of service: a read of their rows fails.
@@ -16,7 +16,7 @@ package struct StoreView: Sendable {
     ///   - spaces: where in the store each partition's rows are.
     ///   - applied: positions taken before the look, so that it holds at least these.
     package init(
-        _ store: AnyReader,
+        _ store: WatchedReader,
         spaces: RowSpaces,
         map: PartitionMap,
         withheld: Set<PartitionID> = [],
@@ -46,7 +46,7 @@ package struct StoreView: Sendable {
     /// The same for who must not wait for a disk: whatever asks for a row fails.
     func withoutRows() -> StoreView {
         StoreView(
-            AnyReader(NoRows()),
+            WatchedReader(NoRows()),
             spaces: spaces,
             map: map,
             withheld: withheld,

@@ -20,10 +20,11 @@ constexpr size_t kZerosMin = 16;
 constexpr size_t kRoomBytes = 256 << 10;
 // Larger writes make no room: the inode is little beside them, and zeros would double them.
 constexpr size_t kSmallWriteBytes = 32 << 10;
+constexpr size_t kReadBytes = 32 << 10;
 
 // Where the zeros begin that a file ends in.
 IOStatus BeginOfZeros(const rocksdb::FSRandomAccessFile& file, uint64_t size, uint64_t* begin) {
-    std::string scratch(kSmallWriteBytes, '\0');
+    std::string scratch(kReadBytes, '\0');
     for (*begin = size; *begin > 0;) {
         const size_t count = std::min<uint64_t>(*begin, scratch.size());
         *begin -= count;

@@ -11,8 +11,6 @@ import Testing
 
 @Suite("Disks from before the audit partition")
 struct LateFoundingTests {
-    private typealias Log = MessageLog
-
     /// Stops a node, and leaves nothing of the partition in its databases.
     private func strip(_ number: UInt32, of cluster: GrowingCluster, mark: Bool = true) throws {
         cluster.stop(number)
@@ -47,7 +45,7 @@ struct LateFoundingTests {
         try cluster.run(for: 2)
         let ends = try ([2, 3, 4] as [UInt32]).map { node in
             let machine = try #require(cluster.machines[NodeID(node)])
-            return try Log.recover(.audit, from: machine.log, mark: nil).log.tail.chain
+            return try MessageLog.recover(.audit, from: machine.log, mark: nil).log.tail.chain
         }
         #expect(Set(ends).count == 1)
     }

@@ -9,14 +9,12 @@ import Testing
 /// What the simulator found about members that change, and what was reasoned out before it could.
 @Suite("Changes of members")
 struct MemberChangeTests {
-    private typealias Log = MessageLog
-
     @Test("A change of members is recorded past all that was closed before it")
     func closedTimes() throws {
         let cluster = try GrowingCluster()
         let machine = try #require(cluster.machines[NodeID(1)])
         var changes = 0
-        var last = try Log.recover(.control, from: machine.log, mark: nil).log.lastIndex
+        var last = try MessageLog.recover(.control, from: machine.log, mark: nil).log.lastIndex
         for node in 2...3 as ClosedRange<UInt32> {
             // Nothing is recorded, and time is closed all the same.
             try cluster.run(for: 5)
@@ -27,7 +25,7 @@ struct MemberChangeTests {
             ) {
                 let closed = try #require(machine.node).node.closed(.control)
                 try cluster.step()
-                let log = try Log.recover(.control, from: machine.log, mark: nil).log
+                let log = try MessageLog.recover(.control, from: machine.log, mark: nil).log
                 while last < log.lastIndex {
                     last = last.next
                     let record = try log.record(at: last).entry

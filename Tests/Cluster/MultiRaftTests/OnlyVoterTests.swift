@@ -7,8 +7,6 @@ import Testing
 /// Of two nodes, one votes. Nobody else can take its replicas in, so it must not wait for that.
 @Suite("The only node that votes")
 struct OnlyVoterTests {
-    private typealias Log = MessageLog
-
     /// The founder votes, and 2 learns. The copy is of the founder's disks, a while ago.
     private func pair() throws -> (cluster: GrowingCluster, copy: GrowingCluster.DiskCopy) {
         let cluster = try GrowingCluster()
@@ -48,7 +46,7 @@ struct OnlyVoterTests {
         let (cluster, copy) = try pair()
         let copies = try #require(cluster.machines[NodeID(2)])
         func ends() throws -> [LogTail] {
-            try cluster.all.map { try Log.recover($0, from: copies.log, mark: nil).log.tail }
+            try cluster.all.map { try MessageLog.recover($0, from: copies.log, mark: nil).log.tail }
         }
         let before = try ends()
         cluster.stop(1)

@@ -14,12 +14,11 @@ import Testing
 /// One host's turns over one partition, with the disk and the clock in the test's hand.
 struct TurnWorld {
     typealias Keys = KeyDirectory<MemoryKeyValueStore>
-    typealias Turn = HostTurn
 
     static let partition = PartitionID(1)
     let memory = MemoryNode()
     let maker: ReplicaMaker
-    var turn = Turn()
+    var turn = HostTurn()
     /// Handed to the disk and not written yet.
     var unwritten: [LogBatch] = []
     var wall: UInt64 = 1_700_000_000_000
@@ -455,7 +454,7 @@ struct TurnTests {
 
 extension TurnWorld {
     /// A copy, to look at.
-    var replica: Turn.Replica? {
+    var replica: PartitionReplica? {
         var turn = turn
         return turn.with(Self.partition) { $0 }
     }

@@ -13,12 +13,10 @@ import Raft
 /// Three nodes in one thread, each a host over its own disks. What they say to each other goes as bytes,
 /// and may be lost, doubled, late and out of order, as the seed has it.
 struct TestCluster {
-    typealias Turn = TestHost.Turn
-
     struct Member {
         let id: NodeID
         let disks: Disks
-        var turn: Turn
+        var turn: HostTurn
         var inputs: [HostInput] = []
         /// The clock of its gateway, and who waits there.
         var seen = HybridTimestamp.zero
@@ -92,7 +90,7 @@ struct TestCluster {
     }
 
     /// A host over what its disks hold.
-    private mutating func turn(over disks: Disks, start: UInt64) throws -> Turn {
+    private mutating func turn(over disks: Disks, start: UInt64) throws -> HostTurn {
         let ring = ClusterRing.create(
             root: SecretKey([UInt8](repeating: 7, count: 32)),
             milliseconds: 1
@@ -103,7 +101,7 @@ struct TestCluster {
             keys: KeyDirectory(store: disks.state, ring: ring),
             server: ServerName(trusted: TestHost.name)
         )
-        var turn = Turn(
+        var turn = HostTurn(
             settings: settings,
             floor: try ClockFloor.stored(in: disks.log),
             numbers: AnswerTokens(incarnation: start).ofHost

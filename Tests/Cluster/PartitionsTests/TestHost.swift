@@ -42,7 +42,6 @@ struct Disks {
 /// before any of them.
 struct TestHost {
     typealias Store = MemoryKeyValueStore
-    typealias Turn = HostTurn
 
     struct PowerCut: Error {}
     /// What was waited for never came.
@@ -52,7 +51,7 @@ struct TestHost {
 
     let disks: Disks
     let map = PartitionMap(count: 3)
-    private var turn: Turn
+    private var turn: HostTurn
     private var inputs: [HostInput] = []
     private var answers: [UInt64: CommandOutcome] = [:]
     private var nextToken: UInt64 = 1
@@ -94,7 +93,7 @@ struct TestHost {
         self.shared = shared
         self.isRestless = isRestless
         self.proposedAt = proposedAt
-        turn = Turn(settings: settings, floor: try ClockFloor.stored(in: disks.log))
+        turn = HostTurn(settings: settings, floor: try ClockFloor.stored(in: disks.log))
         self.flushOneIn = flushOneIn
         self.milliseconds = milliseconds
         generator = SeededGenerator(seed: seed)
@@ -258,7 +257,7 @@ struct TestHost {
 
     mutating func campaign(_ partition: PartitionID) { turn.campaign(partition) }
 
-    func look<Result>(_ partition: PartitionID, _ body: (Turn.Replica) -> Result) -> Result {
+    func look<Result>(_ partition: PartitionID, _ body: (PartitionReplica) -> Result) -> Result {
         var turn = turn
         return turn.with(partition) { body($0) }!
     }

@@ -26,14 +26,12 @@ struct NumberedKeys: KeyReader {
 
 /// A partition's leader over rows in memory, without the log between: decides, folds, writes.
 struct Leader {
-    typealias Server = Decider
-
     static let name = "t.example"
     static let partition = PartitionID(1)
 
     let store = MemoryKeyValueStore(families: [.state], durability: .noWAL())
     private let partition: PartitionID
-    private(set) var decider: Server
+    private(set) var decider: Decider
     private var folder: RowFolder
     private var index = LogIndex.zero
     private var milliseconds: UInt64 = 1_700_000_000_000
@@ -62,7 +60,7 @@ struct Leader {
         of partition: PartitionID,
         over store: MemoryKeyValueStore,
         seed: UInt8
-    ) -> Server {
+    ) -> Decider {
         Decider(
             partition: partition,
             map: PartitionMap(count: 1),

@@ -63,7 +63,7 @@ final class FollowingNode: @unchecked Sendable {
 
     private func look() -> StoreView {
         let applied = applied
-        return StoreView(AnyReader(store.view()), spaces: RowSpaces(), map: world.map) {
+        return StoreView(WatchedReader(store.view()), spaces: RowSpaces(), map: world.map) {
             applied[$0] ?? .zero
         }
     }

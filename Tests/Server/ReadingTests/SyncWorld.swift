@@ -107,7 +107,7 @@ final class SyncWorld: @unchecked Sendable {
         defer { lookBegins?() }
         let applied = applied
         let rows = CountedRows(ServedRows(store.view(), withholding: withheld), reads)
-        return StoreView(AnyReader(rows), spaces: RowSpaces(), map: map, withheld: withheld) {
+        return StoreView(WatchedReader(rows), spaces: RowSpaces(), map: map, withheld: withheld) {
             applied[$0] ?? .zero
         }
     }

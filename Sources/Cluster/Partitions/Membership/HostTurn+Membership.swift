@@ -18,7 +18,7 @@ extension HostTurn {
 
     /// Takes in a replica that was called for. Its first rows go to the disk with the next batch, behind
     /// what a predecessor may still have on its way there.
-    package mutating func begin(_ replica: Replica, rows: WriteBatch) {
+    package mutating func begin(_ replica: PartitionReplica, rows: WriteBatch) {
         let mark = replica.raft.reader.log.markEntry
         membership.awaited[replica.id] = nil
         // Whoever called for it follows no other.
@@ -81,7 +81,7 @@ extension HostTurn {
 
     /// This node's replica of a partition cannot be trusted any more, and others have one: another takes
     /// its place.
-    mutating func replace(_ replica: Replica, because error: any Error) {
+    mutating func replace(_ replica: PartitionReplica, because error: any Error) {
         let last = (error as? SupersededReplica)?.by ?? replica.raft.id
         // Where the control plane goes as well, nothing else says whom to ask.
         let others = replica.raft.configuration.members.map(\.node).filter { $0 != last.node }

@@ -10,8 +10,6 @@ package import Raft
 /// Makes replicas from what a node has stored of them: the one way there is, for nodes, tests and
 /// simulations. Its fields are what the replicas of a node have in common.
 package struct ReplicaMaker: Sendable {
-    package typealias Replica = PartitionReplica
-
     package var map: PartitionMap
     package var rows: any KeyValueReader
     /// Where in it each partition's are.
@@ -42,7 +40,7 @@ package struct ReplicaMaker: Sendable {
     ///
     /// - Parameter seed: 32 random bytes, other ones for each replica on each node: two that drew the
     ///   same election timeouts would split the votes again and again.
-    package func replica(of log: MessageLog, seed: [UInt8]) throws -> Replica {
+    package func replica(of log: MessageLog, seed: [UInt8]) throws -> PartitionReplica {
         let space = spaces[log.partition]
         let reader = StateReader(space, rows)
         var random = RandomStream(seed: seed)

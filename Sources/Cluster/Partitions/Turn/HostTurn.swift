@@ -37,8 +37,6 @@ private struct BatchUnderWay: Sendable {
 /// A host's whole turn over its replicas, as a value (architecture 2.4): drain → step → merge →
 /// hand over. A simulator can run this very code.
 package struct HostTurn: Sendable {
-    package typealias Replica = PartitionReplica
-
     private var replicas = ReplicaTable()
     let settings: HostSettings
     private var touched: Set<PartitionID> = []
@@ -95,7 +93,7 @@ package struct HostTurn: Sendable {
 
     func hasReplica(of partition: PartitionID) -> Bool { replicas.contains(partition) }
 
-    package mutating func add(_ replica: Replica) {
+    package mutating func add(_ replica: PartitionReplica) {
         touched.insert(replica.id)
         replicas.add(replica, as: replica.id)
         with(replica.id) { [acceptsProposals, space] in
@@ -284,7 +282,7 @@ package struct HostTurn: Sendable {
     @discardableResult
     package mutating func with<Result>(
         _ id: PartitionID,
-        _ body: (inout Replica) throws -> Result
+        _ body: (inout PartitionReplica) throws -> Result
     ) rethrows -> Result? {
         do {
             return try replicas.with(id, body)

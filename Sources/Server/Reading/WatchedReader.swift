@@ -2,10 +2,8 @@ import Homeserver
 package import KeyValue
 import Projections
 
-/// Any store's reader. Reading is written for this one type, so that neither it nor the gateway
-/// has a type parameter on everything, and calls between the two are plain calls: what is generic
-/// here costs one indirect call per read of the store, not unspecialised code on the way there.
-package final class AnyReader: KeyValueReader {
+/// A store's reader that tells of the damage that it meets, whoever reads and whatever they make of the error.
+package final class WatchedReader: KeyValueReader {
     private let base: any KeyValueReader
     /// Hears of rows that are not what was written: the store cannot be trusted any more.
     private let damaged: @Sendable (StoreError) -> Void
