@@ -6,9 +6,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <set>
 
 #include "EncryptedFileSystem.h"
 #include "include/CRocksDB.h"
@@ -41,7 +43,9 @@ Status SystemError(const std::string& what) {
     return Status::IOError(text);
 }
 
-Status ReadStart(const std::string& path, StoredFile* file) {
+using Header = std::array<uint8_t, kHeaderBytes>;
+
+Status ReadStart(const std::string& path, StoredFile* file, Header* header) {
     const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
     if (fd < 0) return SystemError(path);
     struct stat facts;
@@ -51,10 +55,10 @@ Status ReadStart(const std::string& path, StoredFile* file) {
         return status;
     }
     file->bytes = static_cast<uint64_t>(facts.st_size);
-    uint8_t start[kHeaderBytes];
+    uint8_t* const start = header->data();
     size_t filled = 0;
-    while (filled < sizeof start) {
-        const ssize_t count = pread(fd, start + filled, sizeof start - filled, filled);
+    while (filled < kHeaderBytes) {
+        const ssize_t count = pread(fd, start + filled, kHeaderBytes - filled, filled);
         if (count < 0 && errno == EINTR) continue;
         if (count < 0) {
             Status status = SystemError(path);
@@ -70,6 +74,16 @@ Status ReadStart(const std::string& path, StoredFile* file) {
     file->is_zero = std::all_of(start, start + filled, [](uint8_t byte) { return byte == 0; });
     file->has_magic_so_far = memcmp(start, "WBLENC1\0", std::min<size_t>(filled, 8)) == 0;
     return Status::OK();
+}
+
+bool ReadHeader(const std::string& path, Header* header) {
+    StoredFile file;
+    return ReadStart(path, &file, header).ok() && file.header_bytes == kHeaderBytes;
+}
+
+bool Opens(const Header& header, const Keyring& keyring) {
+    FileKey key;
+    return keyring.OpenFile(header.data(), &key, nullptr) == HeaderState::kValid;
 }
 
 Status Quarantine(const std::string& directory, const std::string& name) {
@@ -102,7 +116,8 @@ Status ListDatabaseFiles(const std::string& directory, std::vector<StoredFile>* 
     for (const std::string& name : names) {
         StoredFile file;
         file.name = name;
-        Status status = ReadStart(directory + "/" + name, &file);
+        Header header;
+        Status status = ReadStart(directory + "/" + name, &file, &header);
         if (!status.ok()) {
             // RocksDB deletes obsolete files at any time.
             if (access((directory + "/" + name).c_str(), F_OK) != 0) continue;
@@ -111,6 +126,28 @@ Status ListDatabaseFiles(const std::string& directory, std::vector<StoredFile>* 
         out->push_back(std::move(file));
     }
     return Status::OK();
+}
+
+bool HasDamagedHeader(const std::string& path, const Keyring& keyring) {
+    // Magic, version, suite, epoch and store ID: the same in all files under one key.
+    constexpr size_t kSharedBytes = 32;
+    const size_t slash = path.rfind('/');
+    const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash);
+    Header header;
+    std::vector<StoredFile> files;
+    if (!ReadHeader(path, &header) || Opens(header, keyring)) return false;
+    if (!ListDatabaseFiles(directory, &files).ok()) return false;
+    std::set<uint32_t> tried;
+    for (const StoredFile& file : files) {
+        if (!file.encrypted || tried.count(file.header.epoch) > 0) continue;
+        Header sound;
+        if (!ReadHeader(directory + "/" + file.name, &sound) || !Opens(sound, keyring)) continue;
+        tried.insert(file.header.epoch);
+        Header mended = header;
+        std::copy_n(sound.begin(), kSharedBytes, mended.begin());
+        if (mended == header || Opens(mended, keyring)) return true;
+    }
+    return false;
 }
 
 Status PrepareEncryptedDirectory(const std::string& directory, const Keyring& keyring,
@@ -122,13 +159,15 @@ Status PrepareEncryptedDirectory(const std::string& directory, const Keyring& ke
     for (const StoredFile& file : files) {
         if (file.bytes == 0) continue;
         const std::string path = directory + "/" + file.name;
+        // Damage is told where the file is read, if it ever is.
         if (file.encrypted) {
-            if (file.header_bytes == kHeaderBytes && !keyring.Holds(file.header.epoch)) {
+            if (file.header_bytes == kHeaderBytes && !keyring.Holds(file.header.epoch) &&
+                !HasDamagedHeader(path, keyring)) {
                 return Status::IOError(std::string(kTroubleUnknownEpoch) +
                                        " no data key of epoch " +
                                        std::to_string(file.header.epoch) + ": " + path);
             }
-        } else if (!file.is_zero && !file.has_magic_so_far) {
+        } else if (!file.is_zero && !file.has_magic_so_far && !HasDamagedHeader(path, keyring)) {
             return Status::IOError(std::string(kTroublePlaintext) +
                                    " a plaintext file in an encrypted store: " + path);
         }

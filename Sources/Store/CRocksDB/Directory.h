@@ -24,6 +24,10 @@ struct StoredFile {
 // The files whose names RocksDB could have given, sorted. An absent directory has none.
 rocksdb::Status ListDatabaseFiles(const std::string& directory, std::vector<StoredFile>* out);
 
+// Whether a file's header does not open although the key is right. Another file of its directory is
+// the witness: that one opens, and names the same key, or one under which this header opens too.
+bool HasDamagedHeader(const std::string& path, const Keyring& keyring);
+
 // Makes a directory safe to open: RocksDB aborts on a file shorter than its header, and takes a
 // missing CURRENT for a new database. Torn files go to `quarantine/`; a plaintext file, an
 // unknown epoch or a torn CURRENT is an error. With `read_only` nothing is moved.

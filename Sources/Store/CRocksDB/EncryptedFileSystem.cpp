@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "Directory.h"
 #include "EncryptedFiles.h"
 #include "WriteAheadFile.h"
 #include "include/CRocksDB.h"
@@ -108,7 +109,14 @@ IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
 
     FileKey key;
     FileHeader fields;
-    switch (keyring_->OpenFile(reinterpret_cast<const uint8_t*>(header.data()), &key, &fields)) {
+    const HeaderState state =
+        keyring_->OpenFile(reinterpret_cast<const uint8_t*>(header.data()), &key, &fields);
+    const bool blames_key = state == HeaderState::kPlaintext ||
+                            state == HeaderState::kUnknownEpoch || state == HeaderState::kWrongKey;
+    if (blames_key && HasDamagedHeader(path, *keyring_)) {
+        return IOStatus::Corruption("the header is damaged: " + path);
+    }
+    switch (state) {
         case HeaderState::kValid:
             *stream = std::make_unique<CTRStream>(key);
             return IOStatus::OK();
@@ -138,6 +146,9 @@ IOStatus EncryptedFileSystem::NewSequentialFile(const std::string& path,
     if (IOStatus refused = RefuseMapped(Buffered(options)); !refused.ok()) return refused;
     std::unique_ptr<CTRStream> stream;
     IOStatus status = OpenHeader(path, &stream);
+    // The MANIFEST has the same. RocksDB writes this file anew if it is missing, and aborts if it
+    // is called corrupt.
+    if (status.IsCorruption() && BaseName(path) == "IDENTITY") return IOStatus::NotFound(path);
     if (!status.ok()) return status;
     std::unique_ptr<FSSequentialFile> file;
     status = target()->NewSequentialFile(path, Buffered(options), &file, debug);

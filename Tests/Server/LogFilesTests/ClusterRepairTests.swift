@@ -68,15 +68,16 @@ struct ClusterRepairTests {
         try isWhole(cluster, 3)
     }
 
-    /// A table is opened with its database or by the first read, which may be the log's. The daemon says the same to both.
+    /// A table is opened with its database or by the first read, which may be the log's.
     private func code(of error: any Error) -> StoreError.Code? {
         if case LogError.store(let cause) = error { return cause.code }
         return (error as? StoreError)?.code
     }
 
-    @Test("Any flipped bit in any file is made good, or the node says that its key seems wrong")
+    @Test("Any flipped bit in any file is made good")
     func anyFlip() throws {
         let cluster = try RocksCluster()
+        cluster.namesPeers = true
         var chance = SeededGenerator(seed: 5)
         for number in 0..<24 {
             try cluster.write(20, "turn\(number)")
@@ -98,19 +99,11 @@ struct ClusterRepairTests {
             let place = Int.random(in: lower..<file.size, using: &chance)
             let story = "\(number): \(file.path), byte \(place)"
             try cluster.flip(file.path, byte: place)
-            func mendHeader(namedBy error: any Error) throws {
-                let codes: [StoreError.Code?] = [.wrongKey, .unknownEpoch, .plaintext]
-                #expect(codes.contains(code(of: error)) && place < 4_096, "\(story): \(error)")
-                try cluster.flip(file.path, byte: place)
-            }
-            do { try cluster.start(3) } catch {
-                try mendHeader(namedBy: error)
-                try cluster.start(3)
-            }
+            #expect(throws: Never.self, "\(story)") { try cluster.start(3) }
             try cluster.run(for: 5)
             if let failure = cluster.machine(3).failure {
                 // Met while it ran.
-                if code(of: failure) != .corruption { try mendHeader(namedBy: failure) }
+                #expect(code(of: failure) == .corruption, "\(story): \(failure)")
                 try cluster.start(3)
                 try cluster.run(for: 5)
             }

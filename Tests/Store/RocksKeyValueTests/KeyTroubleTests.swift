@@ -20,6 +20,23 @@ struct KeyTroubleTests {
         try store.close()
     }
 
+    @Test("A right key is no witness for the key of another epoch")
+    func otherEpoch() throws {
+        let scratch = try Scratch()
+        defer { scratch.remove() }
+        try Self.fill(scratch, try keyring())
+        try scratch.open(keyring(epochs: [1, 2], current: 2)).close()
+        let keys = try keyring(epochs: [2], current: 2)
+        #expect(try code { _ = try scratch.open(keys) } == .unknownEpoch)
+        try keys.add(epoch: 1, key: dataKey(99))
+        let outcome = try code {
+            let store = try scratch.open(keys)
+            defer { try? store.close() }
+            try store.verifyChecksums()
+        }
+        #expect(outcome == .wrongKey)
+    }
+
     @Test("Plaintext in an encrypted store is refused, and the other way round")
     func plaintext() throws {
         let scratch = try Scratch()
@@ -39,14 +56,21 @@ struct KeyTroubleTests {
         #expect(try code { _ = try scratch.open(keyring()) } == .plaintext)
     }
 
-    @Test("Every byte of a header counts")
-    func flippedHeader() throws {
+    @Test(
+        "Every byte of a header counts: as damage, where another file shows that the key is right",
+        arguments: [true, false]
+    )
+    func flippedHeader(hasWitness: Bool) throws {
         let scratch = try Scratch()
         defer { scratch.remove() }
         let keys = try keyring()
         try Self.fill(scratch, keys)
         let path = scratch("db") + "/CURRENT"
         let whole = try readFile(path)
+        let others = hasWitness ? [:] : try scratch.files().filter { $0.key != "CURRENT" }
+        for name in others.keys {
+            try FileManager.default.removeItem(atPath: scratch("db/" + name))
+        }
         let positions = Array(0..<130) + [200, 1000, 4094, 4095]
         for position in positions {
             var content = whole
@@ -54,6 +78,7 @@ struct KeyTroubleTests {
             try writeFile(path, content)
             let expected: StoreError.Code =
                 switch position {
+                case _ where hasWitness: .corruption
                 case 0..<8: .plaintext
                 case 12..<16: .unknownEpoch
                 default: .wrongKey
@@ -61,7 +86,21 @@ struct KeyTroubleTests {
             #expect(try code { _ = try scratch.open(keys) } == expected, "byte \(position)")
         }
         try writeFile(path, whole)
+        for (name, content) in others { try writeFile(scratch("db/" + name), content) }
         let store = try scratch.open(keys)
+        #expect(try store.keys() == ["a", "b"])
+        try store.close()
+    }
+
+    @Test("The file with the database's identity is not missed", arguments: [100..<101, 0..<4_096])
+    func damagedIdentity(_ damage: Range<Int>) throws {
+        let scratch = try Scratch()
+        defer { scratch.remove() }
+        try Self.fill(scratch, try keyring())
+        var content = try readFile(scratch("db/IDENTITY"))
+        for position in damage { content[position] = damage.count == 1 ? ~content[position] : 0 }
+        try writeFile(scratch("db/IDENTITY"), content)
+        let store = try scratch.open(keyring())
         #expect(try store.keys() == ["a", "b"])
         try store.close()
     }
@@ -73,7 +112,8 @@ struct KeyTroubleTests {
         let keys = try keyring()
         try Self.fill(scratch, keys)
         let table = try #require(try scratch.files().first { $0.key.hasSuffix(".sst") })
-        for position in [20, 100, 2000, 4096, 4100, table.value.count - 1, table.value.count / 2] {
+        let size = table.value.count
+        for position in [3, 15, 20, 100, 2000, 4096, 4100, size - 1, size / 2] {
             var content = table.value
             content[position] ^= 0x40
             try scratch.copy("db", to: "bad")
@@ -86,7 +126,7 @@ struct KeyTroubleTests {
                     #expect(try store.get(bytes(key), in: rooms) == bytes("1"))
                 }
             }
-            #expect(outcome == (position < 4096 ? .wrongKey : .corruption), "byte \(position)")
+            #expect(outcome == .corruption, "byte \(position)")
             try FileManager.default.removeItem(atPath: scratch("bad"))
         }
     }
