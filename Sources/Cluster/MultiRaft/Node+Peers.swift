@@ -4,8 +4,11 @@ import Raft
 
 extension Node {
     /// Another node's process has ended, as its machine says: nobody has to wait until what was promised to it
-    /// is over.
-    package func noteEnd(of peer: NodeID) { liveness.inbox.put(.ended(peer)) }
+    /// is over, and nobody is told that another node may stop as well.
+    package func noteEnd(of peer: NodeID) {
+        liveness.inbox.put(.ended(peer))
+        host.inbox.put(.input(.ended(peer)))
+    }
 
     /// Takes what another node says.
     ///

@@ -73,6 +73,29 @@ struct ClusterPictureTests {
         try cluster.run { try $0.voters(.control, at: 1) == [1, 2, 4] }
     }
 
+    @Test(
+        "Who has just ended counts for nothing, and then for what it comes back with",
+        arguments: [false, true]
+    )
+    func justEnded(losesDisks: Bool) throws {
+        let cluster = try GrowingCluster()
+        for node in 2...3 as ClosedRange<UInt32> { try cluster.join(node) }
+        try cluster.run { try $0.isHeld(by: [1, 2, 3]) }
+        try cluster.run(for: 3)
+        let first = try #require(cluster.machines[NodeID(1)]?.node)
+        #expect(first.clusterPicture()?.failuresLeft == 1)
+        cluster.stop(3)
+        if losesDisks { cluster.loseDisks(3) }
+        try cluster.step()
+        first.node.noteEnd(of: NodeID(3))
+        try cluster.step()
+        #expect(first.clusterPicture()?.isUp(NodeID(3)) == false)
+        try cluster.start(3)
+        try cluster.run { _ in first.clusterPicture()?.isUp(NodeID(3)) == true }
+        #expect(first.clusterPicture()?.failuresLeft == (losesDisks ? 0 : 1))
+        try cluster.run { _ in first.clusterPicture()?.failuresLeft == 1 }
+    }
+
     @Test("A node knows who is up and how far, and says so when nobody else is there")
     func growing() throws {
         let cluster = try GrowingCluster()

@@ -19,6 +19,7 @@ extension HostTurn {
     mutating func take(_ pulse: Pulse, _ output: inout HostOutput) {
         watch.clocks.note(pulse.from, wallMilliseconds: pulse.wallMilliseconds, tick: tick)
         watch.lastPulses[pulse.from] = pulse.replicas
+        watch.ended.remove(pulse.from)
         watch.spaces[pulse.from] = pulse.space
         noteFreshness(pulse, &output)
         for other in pulse.replicas {

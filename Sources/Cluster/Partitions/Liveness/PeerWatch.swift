@@ -18,6 +18,8 @@ struct PeerWatch: Sendable {
     var gone: [ReplicaPulse] = []
     /// What each node last said of its replicas.
     var lastPulses: [NodeID: [ReplicaPulse]] = [:]
+    /// Nodes whose process is known to have ended since: the next one may come without these replicas.
+    var ended: Set<NodeID> = []
     /// What each node's disk has room for, as it last said.
     var spaces: [NodeID: StorageSpace] = [:]
     /// When a partition was last handed to somebody who has room.

@@ -9,6 +9,8 @@ package struct ClusterPicture: Hashable, Sendable {
         package var id: NodeID
         /// Since it and this node last heard each other, in ticks; nil where they did not since this one started.
         package var silentTicks: UInt64?
+        /// Its machine said that its process has ended, and no other has spoken since.
+        package var hasEnded = false
         /// Partitions that it votes in.
         package var votes = 0
         package var leads = 0
@@ -64,7 +66,8 @@ package struct ClusterPicture: Hashable, Sendable {
     }
 
     package func isUp(_ node: NodeID) -> Bool {
-        nodes.first { $0.id == node }?.silentTicks.map { $0 < Self.silentTicksMax } ?? false
+        guard let seen = nodes.first(where: { $0.id == node }), !seen.hasEnded else { return false }
+        return seen.silentTicks.map { $0 < Self.silentTicksMax } ?? false
     }
 
     /// How many more nodes may fail, whichever they are; below zero where something has lost its quorum.
@@ -139,6 +142,7 @@ extension HostTurn {
         for peer in membership.peers { nodes[peer] = node(peer) }
         for (id, records) in behind { nodes[id]?.behind = records }
         for (id, space) in watch.spaces { nodes[id]?.space = space }
+        for id in watch.ended where id != own { nodes[id]?.hasEnded = true }
         var this = node(own)
         this.silentTicks = 0
         this.space = space

@@ -124,6 +124,7 @@ extension HostTurn {
         if let node = newcomers.replicas.first?.id.node {
             membership.heard[node] = tick
             membership.asking[node] = newcomers.replicas
+            watch.ended.remove(node)
         }
         for replica in newcomers.replicas where isReady(replica.partition) {
             // Without a replica it has no pulses.

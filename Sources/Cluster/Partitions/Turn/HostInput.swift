@@ -20,6 +20,8 @@ package enum HostInput: Sendable {
     /// Another node's copy of some records is damaged.
     case recordsWanted(RecordsWanted)
     case recordCopies(RecordCopies)
+    /// Another node's process has ended: it counts as down until the next one says what it has.
+    case ended(NodeID)
     /// Somebody read the log, and could not read these records of what is applied.
     case damaged(PartitionID, [LogIndex])
     /// From another node, for a partition that leads here.

@@ -400,6 +400,7 @@ package struct HostTurn: Sendable {
         case .pulse(let pulse):
             heard(pulse)
             take(pulse, &output)
+        case .ended(let node): watch.ended.insert(node)
         case .newcomers(let newcomers): take(newcomers)
         case .recordsWanted(let wanted): take(wanted, &output)
         case .recordCopies(let copies): take(copies)
