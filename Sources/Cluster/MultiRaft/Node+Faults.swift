@@ -13,19 +13,25 @@ extension Node {
 
     /// Leaves partitions alone whose logs are not what was promised. Throws where one of them is
     /// needed for anything at all.
-    func goOnWithout(_ lost: [LogFinding]) throws {
+    func goOnWithout(_ lost: [LogFinding], awaiting awaited: AwaitedReplicas) throws {
         guard !lost.contains(where: { PartitionFault.isVital($0.partition) }) else {
             throw NodeError.logsLost(lost)
         }
         for finding in lost {
-            try serving(finding.partition) { throw NodeError.logsLost([finding]) }
+            let isShared = awaited.replicas.contains { $0.partition == finding.partition }
+            try serving(finding.partition, isShared: isShared) {
+                throw NodeError.logsLost([finding])
+            }
         }
     }
 
     /// Does something for one partition. If that fails for its own reasons, it goes out of service.
-    func serving(_ partition: PartitionID, _ body: () throws -> Void) throws {
+    func serving(_ partition: PartitionID, isShared: Bool = false, _ body: () throws -> Void) throws
+    {
         do { try body() } catch {
-            guard let fault = PartitionFault(error, in: partition) else { throw error }
+            guard let fault = PartitionFault(error, in: partition, isShared: isShared) else {
+                throw error
+            }
             shared.note([fault])
             host.inbox.put(.control { $0.refuse(fault) })
         }

@@ -450,7 +450,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
         }
         let awaited = try successors(of: lost, recovery)
         try goOnWithout(
-            awaited.replicas.isEmpty ? lost : awaited.bearable(lost, beside: logs.count)
+            awaited.replicas.isEmpty ? lost : awaited.bearable(lost, beside: logs.count),
+            awaiting: awaited
         )
         shared.beginReplay(left)
         return (logs, findings, awaited, late)

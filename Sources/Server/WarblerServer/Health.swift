@@ -93,7 +93,7 @@ final class Health: Sendable {
     static let withoutQuorum = AdminFailure(code: "E-CLUSTER-QUORUM", message: waits)
 
     private static func describe(_ fault: PartitionFault) -> AdminValue {
-        let failure = StartFailure(fault.cause)
+        let failure = StartFailure(fault)
         return [
             "partition": .string(fault.partition.description), "code": .string(failure.code),
             "reason": .string(failure.message),

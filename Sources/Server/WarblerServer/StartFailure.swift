@@ -115,6 +115,14 @@ struct StartFailure: Error, CustomStringConvertible {
         ": a backup has it whole (Deploy/run --restore). `warbler log verify` names all that is damaged, "
         + "`warbler log accept-loss` goes on without it"
 
+    /// Why a partition is out of service. Nobody is sent to a backup for what is on its way.
+    init(_ fault: PartitionFault) {
+        self.init(fault.cause)
+        guard fault.isShared else { return }
+        if message.hasSuffix(Self.wayOut) { message.removeLast(Self.wayOut.count) }
+        message += ": this node fetches it from the others, see `warbler cluster status`"
+    }
+
     private init(lost findings: [LogFinding], files: [DatabaseCopy.Damage] = []) {
         var code = "E-LOG-HOLE"
         var texts: [String] = []

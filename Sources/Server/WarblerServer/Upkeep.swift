@@ -140,9 +140,9 @@ final class Upkeep: @unchecked Sendable {
 
     private func tellFaults() {
         for fault in node.faults where told.withLock({ $0.insert(fault.partition).inserted }) {
-            let failure = StartFailure(fault.cause)
+            let failure = StartFailure(fault)
             logger.record(
-                .critical,
+                fault.isShared ? .error : .critical,
                 "a partition is out of service, the others go on",
                 [
                     .partition: LogValue(fault.partition.description),

@@ -137,24 +137,24 @@ def flipped_bits(context):
     # A merge that meets the damage ends the node; its next start reads around it.
     cluster.has_service_manager = True
     chance = random.Random()
-    for _ in range(context.pick(3, 30)):
+    for turn in range(context.pick(3, 30)):
         _goes_on(history, 60)
         node = chance.choice(cluster.running())
         node.kill()
-        # Past the header, which names the key: a wrong key is people's to judge.
         files = [
             file for file in (node.data / "log").iterdir()
             if file.suffix in (".log", ".sst") and len(written(file)) > HEADER
         ]  # fmt: skip
         hit = chance.choice(files)
         with open(hit, "r+b") as file:
-            place = chance.randrange(HEADER, len(written(hit)))
+            place = chance.randrange(*(0, HEADER) if turn % 3 == 1 else (HEADER, len(written(hit))))
             file.seek(place)
             byte = file.read(1)[0]
             file.seek(place)
             file.write(bytes([byte ^ 1 << chance.randrange(8)]))
         cluster.revive(node)
         _whole(cluster)
+        assert "accept-loss" not in node.log_text(), "people are sent to give up what others have"
     for attempt in range(4):
         try:
             finish(cluster, talkers, accounts, room, history)

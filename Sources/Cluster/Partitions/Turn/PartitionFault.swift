@@ -9,6 +9,8 @@ import Raft
 package struct PartitionFault: Error, Sendable, CustomStringConvertible {
     package let partition: PartitionID
     package let cause: any Error
+    /// Others hold the partition, and this node has asked them for another replica.
+    package let isShared: Bool
 
     /// Nil for what is no fault of one partition: without its keys or its control plane a node can do
     /// nothing, unless it gets them from others soon, and a store that fails is everybody's.
@@ -24,6 +26,7 @@ package struct PartitionFault: Error, Sendable, CustomStringConvertible {
         }
         self.partition = partition
         self.cause = cause
+        self.isShared = isShared
     }
 
     package static func isVital(_ partition: PartitionID) -> Bool {
