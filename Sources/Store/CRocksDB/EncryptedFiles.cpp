@@ -148,7 +148,8 @@ IOStatus EncryptedWritableFile::Truncate(uint64_t size, const IOOptions& options
         return size == 0 ? IOStatus::OK() : IOStatus::InvalidArgument("truncating upwards");
     }
     if (size + kHeaderBytes < offset_) refusal_ = "the file was cut: its end was used before";
-    return file_->Truncate(size + kHeaderBytes, options, debug);
+    // RocksDB cuts an empty write-ahead file to its size, too: that must not grow a header of zeros.
+    return file_->Truncate(size == 0 ? 0 : size + kHeaderBytes, options, debug);
 }
 
 IOStatus EncryptedWritableFile::Close(const IOOptions& options, IODebugContext* debug) {

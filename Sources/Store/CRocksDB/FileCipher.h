@@ -13,6 +13,8 @@
 namespace warbler {
 
 constexpr size_t kHeaderBytes = 4096;
+// Behind the fields and their tag, a header is zero.
+constexpr size_t kHeaderUsedBytes = 128;
 constexpr size_t kKeyBytes = 32;
 constexpr size_t kFileIDBytes = 32;
 constexpr size_t kStoreIDBytes = 16;

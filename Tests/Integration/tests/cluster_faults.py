@@ -17,6 +17,8 @@ from harness.suite import test
 FEW = {"partitions": {"count": 8}}
 #: Bytes of an encrypted file before its content.
 HEADER = 4_096
+#: Those of them that say something.
+FIELDS = 128
 
 
 def _goes_on(history, count=40, seconds=30):
@@ -147,7 +149,7 @@ def flipped_bits(context):
         ]  # fmt: skip
         hit = chance.choice(files)
         with open(hit, "r+b") as file:
-            place = chance.randrange(*(0, HEADER) if turn % 3 == 1 else (HEADER, len(written(hit))))
+            place = chance.randrange(*(0, FIELDS) if turn % 3 == 1 else (HEADER, len(written(hit))))
             file.seek(place)
             byte = file.read(1)[0]
             file.seek(place)

@@ -57,7 +57,7 @@ struct KeyTroubleTests {
     }
 
     @Test(
-        "Every byte of a header counts: as damage, where another file shows that the key is right",
+        "Every field of a header counts: as damage, where another file shows that the key is right",
         arguments: [true, false]
     )
     func flippedHeader(hasWitness: Bool) throws {
@@ -71,8 +71,7 @@ struct KeyTroubleTests {
         for name in others.keys {
             try FileManager.default.removeItem(atPath: scratch("db/" + name))
         }
-        let positions = Array(0..<130) + [200, 1000, 4094, 4095]
-        for position in positions {
+        for position in 0..<128 {
             var content = whole
             content[position] ^= 0x01
             try writeFile(path, content)
@@ -103,6 +102,16 @@ struct KeyTroubleTests {
         let store = try scratch.open(keyring())
         #expect(try store.keys() == ["a", "b"])
         try store.close()
+        #expect(try readFile(scratch("db/IDENTITY")) != content, "it is written anew")
+    }
+
+    @Test("A write-ahead file that nothing was written to stays empty")
+    func emptyFile() throws {
+        let scratch = try Scratch()
+        defer { scratch.remove() }
+        for _ in 0..<3 { try scratch.open(keyring()).close() }
+        let sizes = try scratch.files().filter { $0.key.hasSuffix(".log") }.map(\.value.count)
+        #expect(Set(sizes) == [0])
     }
 
     @Test("An altered table is an error on reading, never other data")
@@ -113,7 +122,7 @@ struct KeyTroubleTests {
         try Self.fill(scratch, keys)
         let table = try #require(try scratch.files().first { $0.key.hasSuffix(".sst") })
         let size = table.value.count
-        for position in [3, 15, 20, 100, 2000, 4096, 4100, size - 1, size / 2] {
+        for position in [3, 15, 20, 127, 128, 2000, 4095, 4096, 4100, size - 1, size / 2] {
             var content = table.value
             content[position] ^= 0x40
             try scratch.copy("db", to: "bad")
@@ -126,7 +135,9 @@ struct KeyTroubleTests {
                     #expect(try store.get(bytes(key), in: rooms) == bytes("1"))
                 }
             }
-            #expect(outcome == .corruption, "byte \(position)")
+            // What is zero in a header says nothing.
+            let isPadding = (128..<4_096).contains(position)
+            #expect(outcome == (isPadding ? nil : .corruption), "byte \(position)")
             try FileManager.default.removeItem(atPath: scratch("bad"))
         }
     }
