@@ -40,9 +40,9 @@ package enum ErrorCatalogue {
             "The log is not what this node has promised",
             exit: 74,
             "The mark beside the log, or the rows folded from it, prove that records were durable "
-                + "which are now gone or changed. The node does not start, and nothing was "
-                + "changed.",
-            "Check the disk. If there is a backup, restore it into another folder (Deploy/run --restore). "
+                + "which are now gone or changed. A node with peers fetches them. One by itself "
+                + "does not start, or not serve their partition, and nothing was changed.",
+            "Check the disk. Without peers: if there is a backup, restore it into another folder (Deploy/run --restore). "
                 + "Else `warbler log verify` names what is gone and `warbler log accept-loss` goes on without it."
         ),
         Entry(
@@ -336,7 +336,8 @@ package enum ErrorCatalogue {
                 + "served and named; else its partition is out of service and the others serve. The "
                 + "node does not start where that is the key partition or the control plane, or where "
                 + "a file that is put right would bring records back; nothing was changed then.",
-            "Check the disk; put the file that is named right if there is a copy of it, and "
+            "Check the disk. A node with peers fetches the record from them. Without: "
+                + "put the file that is named right if there is a copy of it, and "
                 + "everything is there. Else restore a backup into another folder (Deploy/run "
                 + "--restore). If there is none, stop the node: `warbler "
                 + "log verify` names all that is damaged, `warbler log accept-loss` records the "
@@ -419,7 +420,8 @@ package enum ErrorCatalogue {
             exit: 74,
             "A checksum does not fit, or a file is missing.",
             "Start again: rows are rebuilt from the log, and damaged records are fetched from "
-                + "other nodes. A node by itself names them: `warbler log verify`."
+                + "other nodes. A node by itself names them: `warbler log verify`. Where that cannot "
+                + "read the file either, a backup has it (Deploy/run --restore)."
         ),
     ]
 

@@ -43,7 +43,7 @@ struct StartFailure: Error, CustomStringConvertible {
             self.init(
                 "E-CLUSTER-VOTER",
                 "what this node had promised of \(findings.count) partitions is lost, and nobody else votes. Node "
-                    + "\(other) has copies: say `warbler cluster recover` there. Nothing was changed here",
+                    + "\(other) has copies: say `warbler cluster recover` there. Nothing was deleted here",
                 exitStatus: 74
             )
         case let error as LogDamage: self.init(lost: error.findings, files: error.files)

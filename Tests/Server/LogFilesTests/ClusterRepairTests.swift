@@ -91,12 +91,12 @@ struct ClusterRepairTests {
             let files = try FileManager.default.contentsOfDirectory(atPath: folder).sorted()
                 .compactMap { name -> (path: String, size: Int)? in
                     let size = (try? Data(contentsOf: URL(fileURLWithPath: folder + name)))?.count
-                    return size.flatMap { $0 > 0 ? (folder + name, $0) : nil }
+                    return size.flatMap { $0 > 4_096 ? (folder + name, $0) : nil }
                 }
             let file = try #require(files.randomElement(using: &chance))
-            // Half of them behind the header.
-            let lower = Bool.random(using: &chance) ? 0 : min(4_096, file.size - 1)
-            let place = Int.random(in: lower..<file.size, using: &chance)
+            // Half of them in the header's fields, and half behind the header.
+            let places = Bool.random(using: &chance) ? 0..<128 : 4_096..<file.size
+            let place = Int.random(in: places, using: &chance)
             let story = "\(number): \(file.path), byte \(place)"
             try cluster.flip(file.path, byte: place)
             #expect(throws: Never.self, "\(story)") { try cluster.start(3) }
@@ -153,6 +153,25 @@ struct ClusterRepairTests {
         try isWhole(cluster, 3)
     }
 
+    @Test("A start that misses the end of a log knows that others have it")
+    func lostEnd() throws {
+        let cluster = try RocksCluster()
+        cluster.namesPeers = true
+        try cluster.write(10, "early")
+        try cluster.settle()
+        let file = try cluster.largest(".log", in: "log", of: 3)
+        let before = try Data(contentsOf: URL(fileURLWithPath: file))
+        try cluster.write(10, "late", to: [PartitionID(1)])
+        try cluster.settle()
+        try cluster.stop(3)
+        try before.write(to: URL(fileURLWithPath: file))
+        try cluster.start(3)
+        let faults = try #require(cluster.machine(3).node).node.faults
+        #expect(Set(faults.map(\.isShared)) == [true])
+        try cluster.settle()
+        try isWhole(cluster, 3)
+    }
+
     @Test("Damaged rows do not pass for a log that cannot be read")
     func damagedRows() throws {
         let cluster = try RocksCluster()
@@ -199,6 +218,7 @@ struct ClusterRepairTests {
         message.commit = before.last.advanced(by: 100)
         node.receive(.raft(partition, message))
         try cluster.run { node.faults.map(\.partition) == [partition] }
+        #expect(node.faults.map(\.isShared) == [true])
         let closed = node.closed(partition)
         // All records come once more: until they are there, nothing is closed behind them.
         var seen = 0

@@ -227,10 +227,10 @@ final class RocksCluster {
     // MARK: Work
 
     /// Puts so many records into each partition, and has them acknowledged.
-    func write(_ count: Int, _ name: String) throws {
+    func write(_ count: Int, _ name: String, to partitions: [PartitionID] = all) throws {
         var asked = 0
         var waiting: [Int: (Command, PartitionID)] = [:]
-        for partition in Self.all {
+        for partition in partitions {
             for number in 0..<count {
                 let alias = "#\(name)-\(number)-" + String(repeating: "x", count: 120)
                 let action = ReserveAlias(alias: alias, roomID: "!r", creator: "@a", confirm: true)
