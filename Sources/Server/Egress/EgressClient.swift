@@ -140,7 +140,14 @@ package final class EgressClient: Sendable {
             guard !addresses.isEmpty else { return call.end(.failure(.unknownHost)) }
             let permitted = addresses.filter { permits($0, request) }
             guard !permitted.isEmpty else { return call.end(.failure(.notAllowed)) }
-            connect(to: permitted.prefix(Self.triedMax), request, call, on: loop)
+            let tls: NIOSSLContext?
+            do { tls = url.isSecure ? try context() : nil } catch {
+                return call.end(.failure(.unreachable(String(describing: error))))
+            }
+            // The last that this thread does: the call may be over at once, and its loop stopped.
+            loop.execute { [self] in
+                connect(to: permitted.prefix(Self.triedMax), request, call, tls, on: loop)
+            }
         }
         if !isTaken { call.end(.failure(.stopped)) }
     }
@@ -177,16 +184,15 @@ package final class EgressClient: Sendable {
         to addresses: ArraySlice<EgressAddress>,
         _ request: EgressRequest,
         _ call: EgressCall,
+        _ tls: NIOSSLContext?,
         on loop: any EventLoop
     ) {
         guard let address = addresses.first else { return }
         let url = request.url
         let bytesMax = settings.answerBytesMax
         let target: SocketAddress
-        let tls: NIOSSLContext?
         do {
             target = try SocketAddress(ipAddress: address.description, port: url.port)
-            tls = url.isSecure ? try context() : nil
         } catch { return call.end(.failure(.unreachable(String(describing: error)))) }
         let connection = ClientBootstrap(group: loop)
             .connectTimeout(.milliseconds(Int64(settings.timeoutMilliseconds / addresses.count)))
@@ -207,7 +213,7 @@ package final class EgressClient: Sendable {
             if addresses.count == 1 || call.isOver {
                 call.end(.failure(.unreachable(String(describing: error))))
             } else {
-                connect(to: addresses.dropFirst(), request, call, on: loop)
+                connect(to: addresses.dropFirst(), request, call, tls, on: loop)
             }
         }
         connection.whenSuccess { channel in call.whenOver { channel.close(promise: nil) } }
