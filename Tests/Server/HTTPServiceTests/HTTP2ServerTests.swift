@@ -84,7 +84,8 @@ struct HTTP2ServerTests {
             client.write(.windowUpdate(windowSizeIncrement: 1_000_000), 1)
             #expect(await client.answer(1)?.body.count == 200_000)
             #expect(await client.answer(3)?.status == "503")
-            #expect(test.server.statistics.answerBytesInFlight == 0)
+            // A client can read what is written before the writer hears that it is.
+            while test.server.statistics.answerBytesInFlight > 0 { await Task.yield() }
         }
     }
 
