@@ -26,12 +26,16 @@ extension Endpoint {
         if let order = body.field("order"), order.double == nil {
             throw MatrixError.badJSON("order must be a number")
         }
+        // An order of null is none, and clients expect a number or nothing.
+        let members = (JSONValue(body).members ?? []).filter {
+            $0.key != "order" || $0.value != .null
+        }
         try await call.editTags { tags throws(MatrixError) in
             tags.removeAll { $0.key == tag }
             guard tags.count < tagsMax else {
                 throw MatrixError.invalidParam("At most \(tagsMax) tags on a room")
             }
-            tags.append(.init(tag, JSONValue(body)))
+            tags.append(.init(tag, .object(members)))
         }
         return .empty
     }

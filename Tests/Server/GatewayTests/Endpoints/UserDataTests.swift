@@ -47,7 +47,7 @@ struct UserDataTests {
             let path = "/user/\(alice.id)/rooms/\(room)/tags"
             #expect(try await alice.get(path) == ["tags": [:]])
             try await alice.put(path + "/m.favourite", #"{"order":0.5}"#)
-            try await alice.put(path + "/u.work", "{}")
+            try await alice.put(path + "/u.work", #"{"order":null}"#)
             #expect(
                 try await alice.get(path)["tags"]
                     == ["m.favourite": ["order": .double(0.5)], "u.work": [:]]
