@@ -302,6 +302,7 @@ let package = Package(
         ),
 
         // MARK: Tests
+        .target(name: "Programs", path: "Tests/Programs", swiftSettings: settings),
         .executableTarget(
             name: "record-forger",
             dependencies: [
@@ -337,7 +338,7 @@ let package = Package(
         tests(
             "RocksKeyValueTests",
             at: "Store/RocksKeyValueTests",
-            ["KeyValue", "RocksKeyValue", "CRocksDB", "Primitives"]
+            ["KeyValue", "RocksKeyValue", "CRocksDB", "Primitives", "Programs"]
         ),
         tests("BlobsTests", at: "Store/BlobsTests", ["Blobs", "Encryption", "Primitives"]),
         tests(
@@ -365,7 +366,11 @@ let package = Package(
                 "Threads", logging,
             ]
         ),
-        tests("HTTPServiceTests", at: "Server/HTTPServiceTests", ["HTTPService", logging] + nio),
+        tests(
+            "HTTPServiceTests",
+            at: "Server/HTTPServiceTests",
+            ["HTTPService", "Programs", logging] + nio
+        ),
         tests(
             "ConfigurationTests",
             at: "Server/ConfigurationTests",

@@ -12,7 +12,8 @@ PASSED=0 FAILED=0 SKIPPED=0
 SKIP_REASONS=() STAGE_TIMES=() FAILURES=()
 STARTED=$SECONDS
 WORK=$(mktemp -d)
-trap 'rm -rf "$WORK"' EXIT
+BESIDE=
+trap '[ -z "$BESIDE" ] || kill "$BESIDE" 2>/dev/null; rm -rf "$WORK"' EXIT
 
 # stage NAME SECONDS COUNTER COMMAND…: COUNTER reads the command's output and status and sets
 # counted_passed, counted_failed and counted_skipped.
@@ -27,6 +28,30 @@ stage() {
     timeout --kill-after=30 "$limit" "$@" </dev/null 2>&1 | tee "$WORK/output" |
         sed -unE "$shown"
     status=${PIPESTATUS[0]}
+    count_stage "$name" "$limit" "$counter" "$status" "$began"
+}
+
+# begin_beside SECONDS COMMAND…: what only computes takes the time that the cores have to spare while
+# the next stages wait for clocks and disks. One at a time.
+begin_beside() {
+    BESIDE_LIMIT=$1
+    shift
+    timeout --kill-after=30 "$BESIDE_LIMIT" nice -n 19 "$@" </dev/null >"$WORK/beside" 2>&1 &
+    BESIDE=$!
+}
+
+# stage_beside NAME COUNTER: waits for what is left of that, which is the stage's time.
+stage_beside() {
+    local name=$1 counter=$2 began=$SECONDS status=0
+    printf '\n=== %s\n' "$name"
+    wait "$BESIDE" || status=$?
+    BESIDE=
+    tee "$WORK/output" <"$WORK/beside"
+    count_stage "$name" "$BESIDE_LIMIT" "$counter" "$status" "$began"
+}
+
+count_stage() {
+    local name=$1 limit=$2 counter=$3 status=$4 began=$5
     if [ "$status" -eq 124 ] || [ "$status" -eq 137 ]; then
         printf '%s: stopped after %s\n' "$name" "$(span "$limit")"
     fi
@@ -79,7 +104,9 @@ count_swift_testing() {
     then
         # A crash prints no closing line; a failing suite without a failing test does not exist.
         printf 'The test process ended with status %d. Its last words:\n' "$status"
-        tail -n 20 "$WORK/output" | sed 's/^/    /'
+        # A crash's report ends with registers and libraries: its beginning says more.
+        { grep -aE -A 25 'Fatal error|Program crashed| crashed:$' "$WORK/output" ||
+            tail -n 20 "$WORK/output"; } | head -n 80 | sed 's/^/    /'
         failed=1
     fi
     counted_failed=$failed

@@ -1,6 +1,7 @@
 import Foundation
 import NIOHPACK
 import NIOHTTP2
+import Programs
 import Testing
 
 import HTTPService
@@ -12,15 +13,9 @@ struct PackingTests {
         let path = NSTemporaryDirectory() + "/packed-\(UUID().uuidString).gz"
         defer { try? FileManager.default.removeItem(atPath: path) }
         try Data(bytes).write(to: URL(fileURLWithPath: path))
-        let (process, pipe) = (Process(), Pipe())
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = ["gzip", "-dc", path]
-        process.standardOutput = pipe
-        try process.run()
-        let data = pipe.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        #expect(process.terminationStatus == 0)
-        return Array(data)
+        let (output, hasSucceeded) = try Program(["gzip", "-dc", path]).finish()
+        #expect(hasSucceeded)
+        return output
     }
 
     private func ask(

@@ -1,4 +1,5 @@
 import Foundation
+import Programs
 import Testing
 
 /// A file system of a few megabytes that may be filled. It is mounted in the mount namespace of a
@@ -8,8 +9,7 @@ struct SmallDisk {
     /// Where it is reached.
     let path: String
     private let mountPoint: String
-    private let holder: Process
-    private let life: Pipe
+    private let holder: Program
 
     private struct NoMount: Error, CustomStringConvertible {
         var description: String
@@ -28,15 +28,14 @@ struct SmallDisk {
         try FileManager.default.createDirectory(atPath: point, withIntermediateDirectories: true)
         var refusals: [String] = []
         for namespaces in [["--user", "--map-root-user", "--mount"], ["--mount"]] {
-            let (holder, life, answer) = try Self.hold(namespaces, point, megabytes)
+            let (holder, answer) = try Self.hold(namespaces, point, megabytes)
             if answer.hasPrefix("mounted") {
                 mountPoint = point
-                path = "/proc/\(holder.processIdentifier)/root\(point)"
+                path = "/proc/\(holder.id)/root\(point)"
                 self.holder = holder
-                self.life = life
                 return
             }
-            holder.waitUntilExit()
+            holder.finish()
             refusals.append(answer)
         }
         try? FileManager.default.removeItem(atPath: point)
@@ -48,24 +47,17 @@ struct SmallDisk {
         _ namespaces: [String],
         _ point: String,
         _ megabytes: Int
-    ) throws -> (Process, Pipe, String) {
-        let (holder, life, output) = (Process(), Pipe(), Pipe())
-        holder.executableURL = URL(fileURLWithPath: "/usr/bin/unshare")
+    ) throws -> (Program, String) {
         // The shell becomes `cat`, so that the process that is known is the one that lives on.
         let script =
             "mount -t tmpfs -o size=\(megabytes)m none '\(point)' 2>&1 && echo mounted && exec cat"
-        holder.arguments = namespaces + ["sh", "-c", script]
-        holder.standardInput = life
-        holder.standardOutput = output
-        holder.standardError = output
-        try holder.run()
-        let answer = output.fileHandleForReading.availableData
-        return (holder, life, String(decoding: answer, as: UTF8.self))
+        let words = ["unshare"] + namespaces + ["sh", "-c", script]
+        let holder = try Program(words, readsErrors: true)
+        return (holder, String(decoding: holder.read(), as: UTF8.self))
     }
 
     func remove() {
-        try? life.fileHandleForWriting.close()
-        holder.waitUntilExit()
+        holder.finish()
         try? FileManager.default.removeItem(atPath: mountPoint)
     }
 }
