@@ -83,7 +83,7 @@ bool ReadHeader(const std::string& path, Header* header) {
 
 bool Opens(const Header& header, const Keyring& keyring) {
     FileKey key;
-    return keyring.OpenFile(header.data(), &key, nullptr) == HeaderState::kValid;
+    return keyring.OpenDatabaseFile(header.data(), &key, nullptr) == HeaderState::kValid;
 }
 
 Status Quarantine(const std::string& directory, const std::string& name) {

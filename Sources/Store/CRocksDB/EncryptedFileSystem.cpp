@@ -109,15 +109,8 @@ IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
 
     FileKey key;
     FileHeader fields;
-    const auto open = [&] {
-        return keyring_->OpenFile(reinterpret_cast<const uint8_t*>(header.data()), &key, &fields);
-    };
-    HeaderState state = open();
-    if (state == HeaderState::kWrongKey) {
-        // No file is given up for a bit that says nothing. The tag decides here, too.
-        std::fill(header.begin() + kHeaderUsedBytes, header.end(), '\0');
-        state = open();
-    }
+    const HeaderState state =
+        keyring_->OpenDatabaseFile(reinterpret_cast<const uint8_t*>(header.data()), &key, &fields);
     const bool blames_key = state == HeaderState::kPlaintext ||
                             state == HeaderState::kUnknownEpoch || state == HeaderState::kWrongKey;
     if (blames_key && HasDamagedHeader(path, *keyring_)) {

@@ -271,6 +271,15 @@ HeaderState Keyring::OpenFile(const uint8_t* header, FileKey* key, FileHeader* f
     return HeaderState::kValid;
 }
 
+HeaderState Keyring::OpenDatabaseFile(const uint8_t* header, FileKey* key,
+                                      FileHeader* fields) const {
+    const HeaderState state = OpenFile(header, key, fields);
+    if (state != HeaderState::kWrongKey) return state;
+    std::array<uint8_t, kHeaderBytes> as_written{};
+    memcpy(as_written.data(), header, kTagOffset + kTagBytes);
+    return OpenFile(as_written.data(), key, fields);
+}
+
 bool Keyring::TableMACKey(uint32_t epoch, Digest* key) const {
     std::shared_lock lock(mutex_);
     const Slot* slot = Find(epoch);

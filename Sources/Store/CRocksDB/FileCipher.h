@@ -13,8 +13,6 @@
 namespace warbler {
 
 constexpr size_t kHeaderBytes = 4096;
-// Behind the fields and their tag, a header is zero.
-constexpr size_t kHeaderUsedBytes = 128;
 constexpr size_t kKeyBytes = 32;
 constexpr size_t kFileIDBytes = 32;
 constexpr size_t kStoreIDBytes = 16;
@@ -76,6 +74,8 @@ class Keyring {
     bool NewFile(uint8_t file_class, uint8_t* header, FileKey* key, FileHeader* fields) const;
     // Authenticates a header before anything is derived from it.
     HeaderState OpenFile(const uint8_t* header, FileKey* key, FileHeader* fields) const;
+    // The same, but no file of a database is given up for a bit in the padding, which says nothing.
+    HeaderState OpenDatabaseFile(const uint8_t* header, FileKey* key, FileHeader* fields) const;
     // The key of the tables' checksums in this epoch.
     bool TableMACKey(uint32_t epoch, Digest* key) const;
 
