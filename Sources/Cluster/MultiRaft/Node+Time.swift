@@ -6,7 +6,7 @@ package struct ClockTrouble: Sendable {
     /// Of each node the last clock that was not taken over, being too far ahead.
     package var refused: [RefusedClock]
     /// How far most nodes are ahead of this one, below zero where they are behind, if it is so much that it
-    /// gave up leading.
+    /// goes by their time.
     package var aheadMilliseconds: Int64?
 }
 

@@ -301,8 +301,8 @@ package enum ErrorCatalogue {
             "E-NODE-CLOCK",
             "A node's time is not that of the others",
             "Records carry their leader's time, and no node takes over one that is more than half a "
-                + "second ahead of its own. A node that far off most others leads nothing, and "
-                + "serves what the others lead.",
+                + "second ahead of its own. A node that far off most others leads nothing while "
+                + "they are a majority without it, and serves what they lead.",
             "Compare `date -u` on all nodes, and let NTP set them. Nothing has to be restarted."
         ),
         Entry(

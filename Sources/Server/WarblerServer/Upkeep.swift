@@ -154,7 +154,9 @@ final class Upkeep: @unchecked Sendable {
 
     private func tellClockTrouble() {
         let trouble = node.takeClockTrouble()
-        for refused in trouble.refused {
+        // Until a node has found out that it is behind, everybody seems ahead to it.
+        let isBehind = (trouble.aheadMilliseconds ?? 0) > 0
+        for refused in trouble.refused where !isBehind {
             logger.record(
                 .error,
                 "another node's clock is too far ahead: what it says is refused",
@@ -167,7 +169,7 @@ final class Upkeep: @unchecked Sendable {
         if let ahead = trouble.aheadMilliseconds {
             logger.record(
                 .error,
-                "this node's time is not that of the others: it leads nothing",
+                "this node's time is not that of the others: it goes by theirs",
                 [.code: "E-NODE-CLOCK", .reason: LogValue("\(-ahead) ms ahead of most")]
             )
         }

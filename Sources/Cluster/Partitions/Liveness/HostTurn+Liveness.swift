@@ -48,8 +48,13 @@ extension HostTurn {
         guard tick >= watch.nextTick else { return }
         watch.nextTick = tick + settings.pulseTicks
         findPeers(&output)
+        // A node by itself is right.
+        if watch.nodes.isEmpty { watch.clocks = PeerClocks() }
+        let off = watch.clocks.judge(wallMilliseconds: moment.machineMilliseconds, tick: tick)
+        if off != 0 || watch.isOffTime { output.aheadMilliseconds = off }
+        watch.isOffTime = off != 0
         guard !watch.nodes.isEmpty, watch.support != nil else { return }
-        judgeFitness(moment, &output)
+        judgeFitness(moment)
         closeTimes(floor, settled, moment, &output)
         sendPulses(floor, moment, &output)
         watch.wantsFloor = true
@@ -89,27 +94,22 @@ extension HostTurn {
         output.peerNodes = sorted
     }
 
-    /// Gives up leading where this node does the others no good: what it records waits for its disk, or is
-    /// refused for its clock. Its partitions go to whoever can lead them, or to whoever is elected.
-    private mutating func judgeFitness(_ moment: Moment, _ output: inout HostOutput) {
-        let ahead = watch.clocks.aheadMilliseconds(
-            wallMilliseconds: moment.wallMilliseconds,
-            tick: tick
-        )
-        let isOffTime = ahead.magnitude > HybridClock.aheadMax
-        let wasUnfit = watch.isUnfit
-        watch.isUnfit = isOffTime || diskWaitTicks >= settings.stalledTicks
-        if isOffTime {
-            output.aheadMilliseconds = ahead
-            watch.isOffTime = true
-        } else if watch.isOffTime,
-            watch.nodes.isEmpty
-                || watch.clocks.canJudge(wallMilliseconds: moment.wallMilliseconds, tick: tick)
-        {
-            // With one other alone nobody knows who is wrong: what most of them said before still holds.
-            output.aheadMilliseconds = 0
-            watch.isOffTime = false
+    /// Whether the other voters that are heard, and whose time is right, are a majority in every partition. Else this
+    /// node may be the only one left that has all records, and then nobody else can win.
+    private mutating func isSpare(_ moment: Moment) -> Bool {
+        let sound = watch.nodes.filter { watch.isHeard($0) && isTimely($0, moment) }
+        return partitions.allSatisfy { id in
+            let voters = with(id) { $0.raft.configuration.voters } ?? []
+            return voters.isEmpty || 2 * voters.count { sound.contains($0.node) } > voters.count
         }
+    }
+
+    /// Gives up leading where this node does the others no good: what it records waits for its disk, or goes by a
+    /// time that it only knows from them. Its partitions go to whoever can lead them, or to whoever is elected.
+    private mutating func judgeFitness(_ moment: Moment) {
+        let wasUnfit = watch.isUnfit
+        watch.isUnfit =
+            (watch.isOffTime && isSpare(moment)) || diskWaitTicks >= settings.stalledTicks
         guard watch.isUnfit else { return seekRoom() }
         for id in partitions {
             let isTouched = with(id) { [watch] replica -> Bool in
@@ -182,7 +182,7 @@ extension HostTurn {
                 from: own,
                 number: number,
                 heard: watch.heard[node] ?? 0,
-                wallMilliseconds: moment.wallMilliseconds,
+                wallMilliseconds: moment.machineMilliseconds,
                 floor: floor,
                 // Whoever must not lead has room for nobody.
                 space: watch.isUnfit ? .critical : space,

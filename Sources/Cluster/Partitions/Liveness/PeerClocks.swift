@@ -19,6 +19,8 @@ struct PeerClocks: Sendable {
     private static let silentTicks: UInt64 = 100
 
     private var readings: [Reading] = []
+    /// Like a reading's base, of most nodes, while they are far off this one.
+    private var agreedBase: Int64?
 
     private static func passed(_ tick: UInt64) -> Int64 {
         Int64(tick * (TickPace.tickNanoseconds / 1_000_000))
@@ -46,10 +48,34 @@ struct PeerClocks: Sendable {
     }
 
     /// Whether this node's time is right for sure where it seems to be: two others are heard, or one that agrees.
-    func canJudge(wallMilliseconds: UInt64, tick: UInt64) -> Bool {
+    private func canJudge(wallMilliseconds: UInt64, tick: UInt64) -> Bool {
         let heard = readings.filter { tick - $0.tick < Self.silentTicks }
         return heard.count > 1
             || heard.contains { agrees($0.node, wallMilliseconds: wallMilliseconds, tick: tick) }
+    }
+
+    /// How far most nodes are ahead of this one where that is more than clocks may differ; else zero. With one
+    /// other alone nobody knows who is wrong: what most of them said before still holds.
+    func offMilliseconds(wallMilliseconds: UInt64, tick: UInt64) -> Int64 {
+        // Asked in every turn: where all is well, it costs no allocation.
+        let isWell = readings.allSatisfy {
+            tick - $0.tick >= Self.silentTicks
+                || agrees($0.node, wallMilliseconds: wallMilliseconds, tick: tick)
+        }
+        let ahead = isWell ? 0 : aheadMilliseconds(wallMilliseconds: wallMilliseconds, tick: tick)
+        guard ahead.magnitude <= HybridClock.aheadMax else { return ahead }
+        guard let agreedBase, !canJudge(wallMilliseconds: wallMilliseconds, tick: tick) else {
+            return 0
+        }
+        let before = agreedBase + Self.passed(tick) - Int64(clamping: wallMilliseconds)
+        return before.magnitude > HybridClock.aheadMax ? before : 0
+    }
+
+    /// The same, and keeps it in mind for when they fall silent.
+    mutating func judge(wallMilliseconds: UInt64, tick: UInt64) -> Int64 {
+        let off = offMilliseconds(wallMilliseconds: wallMilliseconds, tick: tick)
+        agreedBase = off == 0 ? nil : Int64(clamping: wallMilliseconds) + off - Self.passed(tick)
+        return off
     }
 
     /// How far most nodes are ahead of this one, itself among them; below zero where they are behind. Of

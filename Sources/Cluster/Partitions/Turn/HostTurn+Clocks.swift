@@ -40,6 +40,16 @@ struct KnownTime: Sendable {
 }
 
 extension HostTurn {
+    /// A node whose time is far off that of most goes by theirs. Behind them it would refuse all they say, and
+    /// ahead of them it would record what nobody takes over.
+    mutating func tellTime(_ moment: inout Moment) {
+        let machine = moment.machineMilliseconds
+        let off = watch.clocks.offMilliseconds(wallMilliseconds: machine, tick: tick)
+        moment.tick = tick
+        moment.wallMilliseconds = UInt64(clamping: Int64(clamping: machine) + off)
+        knownTime.pass(moment.wallMilliseconds)
+    }
+
     /// Whether a clock that came with another node's message may be taken over. If not, the turn names
     /// who sent it, and the message must not be heeded.
     func admits(

@@ -69,7 +69,7 @@ package struct HostTurn: Sendable {
     /// What the replicas that went since the last look still owe.
     private var retired = HostOutput()
     private var floor: FloorKeeper
-    private(set) var knownTime: KnownTime
+    var knownTime: KnownTime
     /// The last clock of all that is applied here.
     private var settled = HybridTimestamp.zero
     var watch = PeerWatch()
@@ -164,7 +164,7 @@ package struct HostTurn: Sendable {
     ) throws -> HostOutput {
         var output = HostOutput()
         var moment = Moment(wallMilliseconds: wallMilliseconds, tick: tick, entropy: entropy)
-        knownTime.pass(wallMilliseconds)
+        tellTime(&moment)
         membership.seconds = UInt32(truncatingIfNeeded: wallMilliseconds / 1_000)
         let written = unwritten
         unwritten.removeAll(keepingCapacity: true)
@@ -183,7 +183,7 @@ package struct HostTurn: Sendable {
         for input in inputs {
             try take(input, moment, &output)
             // After a pause, many of them are ticks: what comes behind them waits from now on.
-            moment.tick = tick
+            if moment.tick != tick { tellTime(&moment) }
         }
         try writeReceipts(moment, &output)
         if !catchingUp.isEmpty {
@@ -245,7 +245,7 @@ package struct HostTurn: Sendable {
         routeAnswers(&output)
         reads.endTurn()
         if log.mustSync || (watch.wantsFloor && underWay.isEmpty) {
-            writeFloor(&log, &batch, wallMilliseconds: wallMilliseconds)
+            writeFloor(&log, &batch, wallMilliseconds: moment.wallMilliseconds)
         }
         if !batch.isEmpty || !log.rows.isEmpty {
             underWay.append(batch)

@@ -119,6 +119,50 @@ struct ClusterLivenessTests {
         #expect(error().magnitude < 5_000)
     }
 
+    @Test(
+        "A node that is off leads where nobody else has all records, by the time of most",
+        arguments: [3_600_000, -3_600_000] as [Int64]
+    )
+    func offTimeAndNeeded(ahead: Int64) throws {
+        let cluster = try settled()
+        let partition = PartitionID(1)
+        // Its clock jumps while it leads, and it records something at once.
+        let off = try #require(cluster.leader(of: partition))
+        let right = [0, 1, 2].filter { $0 != off }
+        cluster.machines[off].clock.setAhead(milliseconds: ahead)
+        cluster.record(3, in: partition)
+        try cluster.run(milliseconds: 3_000)
+        #expect(try cluster.run(atMost: 10_000) { cluster.hasLeaders(among: right) } != nil)
+        let leader = try #require(cluster.leader(of: partition))
+        let other = 3 - leader - off
+        func isRecorded(_ number: UInt64, on place: Int) throws -> Bool {
+            let before = try #require(cluster.picture(place, partition)).applied
+            cluster.record(number, in: partition)
+            return try cluster.run(atMost: 1_000) {
+                cluster.picture(place, partition)?.applied ?? before > before
+            } != nil
+        }
+        // Only the one that is off has this.
+        cluster.cuts = [[leader, other]]
+        #expect(try isRecorded(1, on: off))
+        cluster.crash(leader)
+        let time = try cluster.run(atMost: 15_000) { cluster.hasLeaders(among: [off, other]) }
+        #expect(try #require(time) < 6_000)
+        #expect(cluster.leader(of: partition) == off)
+        try cluster.run(milliseconds: 15_000)
+        #expect(try isRecorded(2, on: other))
+        let log = cluster.machines[off].log
+        let tail = try MessageLog.recover(partition, from: log, mark: nil).log.tail.clock
+        let now = cluster.machines[other].clock.wall
+        for clock in [tail, try ClockFloor.stored(in: log)] {
+            #expect((now - 2_000...now + 500).contains(clock.milliseconds))
+        }
+        // It gives way as soon as the others can do without it.
+        cluster.cuts = []
+        try cluster.start(leader)
+        #expect(try cluster.run(atMost: 15_000) { cluster.hasLeaders(among: right) } != nil)
+    }
+
     @Test("An idle partition closes time on every node, less than a second behind")
     func idleTimeCloses() throws {
         let cluster = try settled()
