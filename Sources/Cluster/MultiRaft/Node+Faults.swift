@@ -12,8 +12,15 @@ extension Node {
     func isServed(_ partition: PartitionID) -> Bool { shared.faults[partition] == nil }
 
     /// Leaves partitions alone whose logs are not what was promised. Throws where one of them is
-    /// needed for anything at all.
-    func goOnWithout(_ lost: [LogFinding], awaiting awaited: AwaitedReplicas) throws {
+    /// needed for anything at all, and nobody brings it.
+    func goOnWithout(
+        _ lost: [LogFinding],
+        beside served: Int,
+        awaiting awaited: AwaitedReplicas
+    )
+        throws
+    {
+        let lost = awaited.replicas.isEmpty ? lost : awaited.bearable(lost, beside: served)
         guard !lost.contains(where: { PartitionFault.isVital($0.partition) }) else {
             throw NodeError.logsLost(lost)
         }

@@ -449,10 +449,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
             }
         }
         let awaited = try successors(of: lost, recovery)
-        try goOnWithout(
-            awaited.replicas.isEmpty ? lost : awaited.bearable(lost, beside: logs.count),
-            awaiting: awaited
-        )
+        try goOnWithout(lost, beside: logs.count, awaiting: awaited)
         shared.beginReplay(left)
         return (logs, findings, awaited, late)
     }

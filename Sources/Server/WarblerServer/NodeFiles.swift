@@ -162,7 +162,8 @@ struct NodeFiles: Sendable {
                 + "were, they are in \(original)"
         case .log(let log):
             let files = log.damage.map(\.description).joined(separator: "; ")
-            let what = files.isEmpty ? "the log cannot be read" : files
+            let whole = log.findings.isEmpty ? "the log cannot be read" : "the log has lost its end"
+            let what = files.isEmpty ? whole : files
             let loss =
                 files.isEmpty || !log.findings.isEmpty
                 ? "what is missing is had from other nodes" : "nothing was lost"

@@ -10,14 +10,18 @@ import RocksKeyValue
 /// Why the node does not start: one line with a code from the catalogue.
 struct StartFailure: Error, CustomStringConvertible {
     var code: String
-    var message: String
     var exitStatus: Int32
+    private var cause: String
+    /// What is to be done, where that depends on who else has the data.
+    private var wayOut: String?
 
+    var message: String { wayOut.map { "\(cause): \($0)" } ?? cause }
     var description: String { "\(code): \(message)" }
 
-    init(_ code: String, _ message: String, exitStatus: Int32) {
+    init(_ code: String, _ cause: String, wayOut: String? = nil, exitStatus: Int32) {
         self.code = code
-        self.message = message
+        self.cause = cause
+        self.wayOut = wayOut
         self.exitStatus = exitStatus
     }
 
@@ -35,7 +39,8 @@ struct StartFailure: Error, CustomStringConvertible {
         case LogError.damaged(let partition, let index, let why):
             self.init(
                 "E-LOG-HOLE",
-                "record \(index) of partition \(partition) is damaged: \(why)\(Self.wayOut)",
+                "record \(index) of partition \(partition) is damaged: \(why)",
+                wayOut: Self.byBackup,
                 exitStatus: 74
             )
         case NodeError.logsLost(let findings): self.init(lost: findings)
@@ -50,8 +55,8 @@ struct StartFailure: Error, CustomStringConvertible {
         case let error as LogTableDamage:
             self.init(
                 "E-DISK-DAMAGED",
-                "a table of the log is damaged (\(error.error.message)); nothing was changed"
-                    + Self.wayOut,
+                "a table of the log is damaged (\(error.error.message)); nothing was changed",
+                wayOut: Self.byBackup,
                 exitStatus: 74
             )
         case let error as LogDatabaseMissing:
@@ -84,7 +89,8 @@ struct StartFailure: Error, CustomStringConvertible {
             self.init(
                 "E-LOG-HOLE",
                 "record \(error.index) of partition \(error.partition) is damaged, and its rows "
-                    + "must still be folded\(Self.wayOut)",
+                    + "must still be folded",
+                wayOut: Self.byBackup,
                 exitStatus: 74
             )
         case let error as DecodeError:
@@ -97,7 +103,8 @@ struct StartFailure: Error, CustomStringConvertible {
             self.init(
                 "E-NODE-AMNESIA",
                 "the log of partition \(error.partition) begins behind \(error.base), and its rows "
-                    + "end before that\(Self.wayOut)",
+                    + "end before that",
+                wayOut: Self.byBackup,
                 exitStatus: 74
             )
         case let error as UnreadableChange:
@@ -111,16 +118,15 @@ struct StartFailure: Error, CustomStringConvertible {
         }
     }
 
-    private static let wayOut =
-        ": a backup has it whole (Deploy/run --restore). `warbler log verify` names all that is damaged, "
+    private static let byBackup =
+        "a backup has it whole (Deploy/run --restore). `warbler log verify` names all that is damaged, "
         + "`warbler log accept-loss` goes on without it"
 
     /// Why a partition is out of service. Nobody is sent to a backup for what is on its way.
     init(_ fault: PartitionFault) {
         self.init(fault.cause)
         guard fault.isShared else { return }
-        if message.hasSuffix(Self.wayOut) { message.removeLast(Self.wayOut.count) }
-        message += ": this node fetches it from the others, see `warbler cluster status`"
+        wayOut = "this node fetches it from the others, see `warbler cluster status`"
     }
 
     private init(lost findings: [LogFinding], files: [DatabaseCopy.Damage] = []) {
@@ -142,7 +148,7 @@ struct StartFailure: Error, CustomStringConvertible {
         texts = files.map { "log/\($0), and nothing is lost once that is put right" } + texts
         let shown = texts.prefix(3).joined(separator: "; ")
         let more = texts.count > 3 ? "; and \(texts.count - 3) more" : ""
-        self.init(code, shown + more + Self.wayOut, exitStatus: 74)
+        self.init(code, shown + more, wayOut: Self.byBackup, exitStatus: 74)
     }
 
     init(_ error: StoreError) {

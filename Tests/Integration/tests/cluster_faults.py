@@ -5,11 +5,12 @@ import random
 import shutil
 import signal
 
+from harness import clock
 from harness.cluster import Cluster
-from harness.history import History
+from harness.history import History, page_to_start
 from harness.layer_one import written
 from harness.loops import LoopDisk, require
-from harness.matrix import now
+from harness.matrix import Client, now
 from harness.network import Network
 from harness.people import finish, talk
 from harness.suite import test
@@ -170,6 +171,47 @@ def flipped_bits(context):
             _whole(cluster)
 
 
+def _out_of_service(node):
+    """Why, for each partition that is."""
+    with node.connect() as connection:
+        said = connection.request("GET", "/readyz").json()
+    return [fault["reason"] for fault in said.get("out_of_service", [])]
+
+
+@test("damage in one partition does not stop its node, which fetches it from the others", seconds=180)
+def one_partition(context):
+    cluster = Cluster(context, 3, FEW)
+    first, second, node = cluster.nodes.values()
+    anna = Client.register(first.port, "anna")
+    room = anna.create_room()
+    _whole(cluster)
+    # The room's partition records on, and that is what the node loses.
+    log = max((node.data / "log").glob("*.log"), key=lambda path: path.name)
+    before = log.read_bytes()
+    late = [anna.send(room, f"late{number}", "late") for number in range(20)]
+    with anna.twin(node.port) as there:
+        assert set(late) <= {event["event_id"] for event in page_to_start(there, room)}
+    node.kill()
+    log.write_bytes(before)
+    # Nobody is there to fetch from: what it says of itself stays as it is.
+    first.kill()
+    second.kill()
+    node.launch()
+    cluster.wait_until(lambda _: _out_of_service(node), node)
+    reasons = _out_of_service(node)
+    assert len(reasons) < FEW["partitions"]["count"], reasons
+    assert all("fetches it from the others" in why and "accept-loss" not in why for why in reasons), reasons
+    for other in first, second:
+        other.launch()
+    node.wait_ready()
+    _whole(cluster)
+    first.kill()
+    with anna.twin(node.port) as there:
+        late.append(there.send(room, "last", "last"))
+        assert set(late) <= {event["event_id"] for event in page_to_start(there, room)}
+    _has_all(cluster, node)
+
+
 @test("a node comes back with yesterday's disks", seconds=180)
 def yesterday(context):
     cluster = Cluster(context, 3, FEW)
@@ -195,6 +237,24 @@ def yesterday(context):
     others[0].start()
     _whole(cluster)
     finish(cluster, talkers, accounts, room, history)
+
+
+@test("a node whose clock is an hour behind is one of the two that go on", seconds=180, waits=True)
+def behind(context):
+    cluster = Cluster(context, 3, FEW)
+    late = cluster.nodes["b"]
+    clock.restart_off(cluster, late, -3_600)
+    assert "too far ahead" not in late.log_text(), "others are blamed for its clock"
+    history = History()
+    room, accounts, talkers = talk(cluster, history)
+    _goes_on(history)
+    cluster.busiest().kill()
+    # Until the one that died is no witness of the time any more, and beyond.
+    end, waits = now() + 12, []
+    while now() < end:
+        waits.append(_goes_on(history, seconds=8))
+    finish(cluster, talkers, accounts, room, history)
+    context.note(f"{history.acknowledged} acknowledged, the longest wait {max(waits):.2f} s")
 
 
 @test("five nodes after three: two of them are no majority after a restart", seconds=240)

@@ -142,7 +142,7 @@ extension HostTurn {
         for peer in membership.peers { nodes[peer] = node(peer) }
         for (id, records) in behind { nodes[id]?.behind = records }
         for (id, space) in watch.spaces { nodes[id]?.space = space }
-        for id in watch.ended where id != own { nodes[id]?.hasEnded = true }
+        for id in watch.ended { nodes[id]?.hasEnded = true }
         var this = node(own)
         this.silentTicks = 0
         this.space = space
