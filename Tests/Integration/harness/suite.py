@@ -13,6 +13,7 @@ import threading
 import time
 import traceback
 from collections import deque
+from contextlib import suppress
 from pathlib import Path
 
 from .node import Missing, Node, kill_all_started
@@ -98,22 +99,25 @@ def _run_in_turn(tests, long):
 
 def _run_beside(tests):
     """Each in a process of its own, one more at once than there are cores: they wait more than they work. Those
-    that do little else have a lane beside. What one prints is shown when it has ended."""
+    that do little else have a lane beside, which helps with the rest afterwards. What one prints is shown
+    when it has ended."""
     # The longest first: the last ones end together.
     in_order = sorted(tests, key=lambda each: -each.seconds)
     idle = deque(each for each in in_order if each.waits)
     busy = deque(each for each in in_order if not each.waits)
-    queues = [idle] + [busy] * ((os.cpu_count() or 1) + 1)
+    queues = [(idle, busy)] + [(busy,)] * ((os.cpu_count() or 1) + 1)
     lanes = len(queues)
     ended = queue.SimpleQueue()
     running = set()
 
-    def work(lane, waiting):
-        while waiting:
-            try:
-                each = waiting.popleft()
-            except IndexError:
-                break
+    def take(sources):
+        for waiting in sources:
+            with suppress(IndexError):
+                return waiting.popleft()
+        return None
+
+    def work(lane, sources):
+        while each := take(sources):
             try:
                 process = subprocess.Popen(
                     [sys.executable, sys.argv[0], each.name],
@@ -129,8 +133,8 @@ def _run_beside(tests):
                 said = str(problem)
             ended.put((each, said))
 
-    for lane, waiting in enumerate(queues):
-        threading.Thread(target=work, args=(lane, waiting), daemon=True).start()
+    for lane, sources in enumerate(queues):
+        threading.Thread(target=work, args=(lane, sources), daemon=True).start()
     try:
         for _ in tests:
             each, said = ended.get()
