@@ -49,7 +49,11 @@ extension HostTurn {
         watch.nextTick = tick + settings.pulseTicks
         findPeers(&output)
         // A node by itself is right.
-        if watch.nodes.isEmpty { watch.clocks = PeerClocks() }
+        if watch.nodes.isEmpty {
+            watch.clocks = PeerClocks()
+        } else {
+            watch.clocks.voters = with(.control) { $0.raft.configuration.voters.map(\.node) } ?? []
+        }
         let off = watch.clocks.judge(wallMilliseconds: moment.machineMilliseconds, tick: tick)
         if off != 0 || watch.isOffTime { output.aheadMilliseconds = off }
         watch.isOffTime = off != 0

@@ -21,6 +21,10 @@ struct PeerClocks: Sendable {
     private var readings: [Reading] = []
     /// Like a reading's base, of most nodes, while they are far off this one.
     private var agreedBase: Int64?
+    /// Who had that time when last heard.
+    private var witnesses: [NodeID] = []
+    /// Of the control plane, this node among them if it is one.
+    var voters: [NodeID] = []
 
     private static func passed(_ tick: UInt64) -> Int64 {
         Int64(tick * (TickPace.tickNanoseconds / 1_000_000))
@@ -54,28 +58,51 @@ struct PeerClocks: Sendable {
             || heard.contains { agrees($0.node, wallMilliseconds: wallMilliseconds, tick: tick) }
     }
 
-    /// How far most nodes are ahead of this one where that is more than clocks may differ; else zero. With one
-    /// other alone nobody knows who is wrong: what most of them said before still holds.
+    /// How far most nodes are ahead of this one where that is more than clocks may differ; else zero. Where too few
+    /// are heard to know who is wrong, what most said before still holds, and those of them who are left tell the time.
     func offMilliseconds(wallMilliseconds: UInt64, tick: UInt64) -> Int64 {
+        let wall = Int64(clamping: wallMilliseconds)
         // Asked in every turn: where all is well, it costs no allocation.
         let isWell = readings.allSatisfy {
             tick - $0.tick >= Self.silentTicks
                 || agrees($0.node, wallMilliseconds: wallMilliseconds, tick: tick)
         }
         let ahead = isWell ? 0 : aheadMilliseconds(wallMilliseconds: wallMilliseconds, tick: tick)
-        guard ahead.magnitude <= HybridClock.aheadMax else { return ahead }
-        guard let agreedBase, !canJudge(wallMilliseconds: wallMilliseconds, tick: tick) else {
-            return 0
+        let seemsOff = ahead.magnitude > HybridClock.aheadMax
+        if seemsOff {
+            // From a time that is too late there is no way back: that takes a majority of the voters.
+            let agreeing = nodes(at: wall + ahead, tick: tick).count(where: voters.contains)
+            if ahead < 0 || 2 * agreeing > voters.count { return ahead }
         }
-        let before = agreedBase + Self.passed(tick) - Int64(clamping: wallMilliseconds)
-        return before.magnitude > HybridClock.aheadMax ? before : 0
+        guard let agreedBase, seemsOff || !canJudge(wallMilliseconds: wallMilliseconds, tick: tick)
+        else { return 0 }
+        let left = readings.filter {
+            tick - $0.tick < Self.silentTicks && witnesses.contains($0.node)
+        }
+        let base = left.compactMap { $0.bases.max() }.min() ?? agreedBase
+        let off = base + Self.passed(tick) - wall
+        return off.magnitude > HybridClock.aheadMax ? off : 0
     }
 
     /// The same, and keeps it in mind for when they fall silent.
     mutating func judge(wallMilliseconds: UInt64, tick: UInt64) -> Int64 {
         let off = offMilliseconds(wallMilliseconds: wallMilliseconds, tick: tick)
-        agreedBase = off == 0 ? nil : Int64(clamping: wallMilliseconds) + off - Self.passed(tick)
+        guard off != 0 else {
+            (agreedBase, witnesses) = (nil, [])
+            return 0
+        }
+        let agreed = Int64(clamping: wallMilliseconds) + off
+        agreedBase = agreed - Self.passed(tick)
+        let agreeing = nodes(at: agreed, tick: tick)
+        if !agreeing.isEmpty { witnesses = agreeing }
         return off
+    }
+
+    /// The others that take this for the time.
+    private func nodes(at milliseconds: Int64, tick: UInt64) -> [NodeID] {
+        readings.map(\.node).filter {
+            agrees($0, wallMilliseconds: UInt64(clamping: milliseconds), tick: tick)
+        }
     }
 
     /// How far most nodes are ahead of this one, itself among them; below zero where they are behind. Of

@@ -47,7 +47,8 @@ extension HostTurn {
         let off = watch.clocks.offMilliseconds(wallMilliseconds: machine, tick: tick)
         moment.tick = tick
         moment.wallMilliseconds = UInt64(clamping: Int64(clamping: machine) + off)
-        knownTime.pass(moment.wallMilliseconds)
+        // Pulses that had to wait make it seem ahead: that must not cost it what the others say.
+        knownTime.pass(max(machine, moment.wallMilliseconds))
     }
 
     /// Whether a clock that came with another node's message may be taken over. If not, the turn names

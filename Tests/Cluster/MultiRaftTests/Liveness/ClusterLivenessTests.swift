@@ -163,6 +163,34 @@ struct ClusterLivenessTests {
         #expect(try cluster.run(atMost: 15_000) { cluster.hasLeaders(among: right) } != nil)
     }
 
+    @Test("Nobody goes forward in time on the word of less than a majority")
+    func minorityAhead() throws {
+        let cluster = try settled()
+        cluster.machines[1].clock.setAhead(milliseconds: 3_600_000)
+        cluster.machines[2].clock.setAhead(milliseconds: 7_200_000)
+        try cluster.run(milliseconds: 5_000)
+        let machine = cluster.machines[0]
+        #expect(machine.node?.agreedMilliseconds(at: machine.clock.wall) == machine.clock.wall)
+    }
+
+    @Test("A node that is off learns the time from the one that is left, after it was held up")
+    func offTimeAndHeldUp() throws {
+        let cluster = try settled()
+        let machine = cluster.machines[0]
+        machine.clock.setAhead(milliseconds: -3_600_000)
+        try cluster.run(milliseconds: 3_000)
+        cluster.crash(2)
+        try cluster.run(milliseconds: 15_000)
+        // Longer than ticks are counted.
+        machine.isBusy = true
+        try cluster.run(milliseconds: 15_000)
+        machine.isBusy = false
+        #expect(try cluster.run(atMost: 15_000) { cluster.hasLeaders(among: [0, 1]) } != nil)
+        try cluster.run(milliseconds: 3_000)
+        let agreed = Int64(try #require(machine.node).agreedMilliseconds(at: machine.clock.wall))
+        #expect((agreed - Int64(cluster.machines[1].clock.wall)).magnitude < 500)
+    }
+
     @Test("An idle partition closes time on every node, less than a second behind")
     func idleTimeCloses() throws {
         let cluster = try settled()
