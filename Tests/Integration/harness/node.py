@@ -2,6 +2,7 @@
 
 import atexit
 import errno
+import itertools
 import json
 import os
 import random
@@ -69,12 +70,14 @@ def binary(name):
 #: on is nobody else's meanwhile.
 _FIRST_PORT, _PORTS = 10_000, 22_000
 _LANE, _LANES = map(int, os.environ.get("WARBLER_TEST_LANE", "0/1").split("/"))
+#: Each comes once before any comes again: one that was just given out is not listened on yet.
+_PLACES = itertools.cycle(random.sample(range(_PORTS // _LANES), _PORTS // _LANES))
 
 
 def free_port():
     """A port nobody listens on."""
     while True:
-        port = _FIRST_PORT + _LANE * (_PORTS // _LANES) + random.randrange(_PORTS // _LANES)
+        port = _FIRST_PORT + _LANE * (_PORTS // _LANES) + next(_PLACES)
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))
