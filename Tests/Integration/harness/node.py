@@ -74,17 +74,23 @@ _LANE, _LANES = map(int, os.environ.get("WARBLER_TEST_LANE", "0/1").split("/"))
 _PLACES = itertools.cycle(random.sample(range(_PORTS // _LANES), _PORTS // _LANES))
 
 
-def free_port():
-    """A port nobody listens on."""
+def _is_free(port):
+    with socket.socket() as probe:
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError as problem:
+            if problem.errno != errno.EADDRINUSE:
+                raise
+            return False
+        return True
+
+
+def free_port(count=1):
+    """A port nobody listens on, or the first of so many in a row."""
     while True:
-        port = _FIRST_PORT + _LANE * (_PORTS // _LANES) + next(_PLACES)
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError as problem:
-                if problem.errno != errno.EADDRINUSE:
-                    raise
-                continue
+        place = next(_PLACES)
+        port = _FIRST_PORT + _LANE * (_PORTS // _LANES) + place
+        if place + count <= _PORTS // _LANES and all(map(_is_free, range(port, port + count))):
             return port
 
 

@@ -1,7 +1,10 @@
-"""What a machine that starts again finds: a bare environment, and perhaps no disk."""
+"""What a machine that starts again finds: a bare environment, perhaps no disk, perhaps several nodes."""
 
 import os
+import re
+import select
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 
@@ -34,11 +37,10 @@ def unmounted(context):
     node.start()
 
 
-@test("cron starts what was built, without Swift and without a login", seconds=90)
-def cron(context):
+def _checkout(context):
+    """`Deploy/run` of a checkout in which everything is built, for a user who has no login; that user, and their home."""
     if os.geteuid() != 0:
         raise Missing("needs root to become somebody else")
-    # A checkout in which everything is built, and a user who has no login.
     checkout, home = context.scratch / "checkout", context.scratch / "home"
     built = checkout / ".build-server" / "release"
     for folder in (checkout / "Sources", built, home):
@@ -62,6 +64,12 @@ def cron(context):
 
     if subprocess.run(["setpriv", f"--reuid={user}", "test", "-x", binary("warblerd")]).returncode != 0:
         raise Missing("others may not run the programs")
+    return run, user, home
+
+
+@test("cron starts what was built, without Swift and without a login", seconds=90)
+def cron(context):
+    run, user, home = _checkout(context)
     config = home / ".config" / "warbler" / "warbler.yaml"
     try:
         done = run("--listen", f"127.0.0.1:{free_port()}")
@@ -76,3 +84,31 @@ def cron(context):
         assert done.returncode == 0 and "Warbler is running" in done.stdout, done.stdout + done.stderr
     finally:
         run("--stop")
+
+
+@test("`Deploy/run` knows all nodes of its machine, also when the first is dead", seconds=180)
+def several(context):
+    run, _, _ = _checkout(context)
+
+    def running(status):
+        done = run("--status")
+        assert done.returncode == status, done.stdout + done.stderr
+        return [int(pid) for pid in re.findall(r"is running: PID (\d+)", done.stdout)], done.stdout
+
+    try:
+        done = run("--nodes", "3", "--listen", f"127.0.0.1:{free_port(3)}")
+        assert done.returncode == 0 and "A cluster of 3 nodes" in done.stdout, done.stdout + done.stderr
+        pids, said = running(0)
+        assert len(pids) == 3 and "nodes up" in said, said
+        first = os.pidfd_open(pids[0])
+        signal.pidfd_send_signal(first, signal.SIGKILL)
+        select.select([first], [], [])
+        os.close(first)
+        left, said = running(3)
+        assert left == pids[1:] and "is not running" in said and "nodes up" in said, said
+        done = run()
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert running(0)[0][1:] == left, "those that ran were started again"
+    finally:
+        run("--stop")
+    assert running(3)[0] == []
