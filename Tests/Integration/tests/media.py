@@ -203,7 +203,8 @@ def insisted(context):
         return (seen["missing"], seen["lost"]) == (0, 1)
 
     _until(lambda: lost(b) and lost(c), "nobody says that it is lost")
-    assert _missing(three, b)[-2:] == [0, 0]
+    # The other has only just started, and may not have been heard yet.
+    _until(lambda: _missing(three, b)[-2:] == [0, 0], "what nobody has is waited for")
     with anna.twin(b.port) as client:
         upload(client, b"and on we go")
 
