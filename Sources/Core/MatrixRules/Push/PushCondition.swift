@@ -108,6 +108,12 @@ enum PushCondition: Sendable {
         }
     }
 
+    /// The work of one evaluation apart from reading the event, in equivalent bytes read.
+    var fixedWork: Int {
+        if case .senderMayNotify(let key) = self { return 32 + key.utf8.count }
+        return readsText ? 32 : 8
+    }
+
     func holds(_ event: PushEvent, _ room: PushRoom, _ owner: PushRecipient) -> Bool {
         switch self {
         case .matches(let path, let glob):

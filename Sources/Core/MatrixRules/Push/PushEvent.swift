@@ -12,6 +12,8 @@ package struct PushEvent: Sendable {
     /// In lower case, as conditions compare them.
     let foldedType: String
     let contentBytes: Int
+    /// The size of the longest field outside the content that a condition can read.
+    let longestFieldBytes: Int
     let body: String?
     let messageType: String?
     let membership: String?
@@ -37,6 +39,13 @@ package struct PushEvent: Sendable {
         self.content = content
         foldedType = type.lowercased()
         contentBytes = content?.rawBytes.count ?? 0
+        longestFieldBytes = max(
+            type.utf8.count,
+            sender.raw.utf8.count,
+            roomID.raw.utf8.count,
+            stateKey?.utf8.count ?? 0,
+            eventID?.raw.utf8.count ?? 0
+        )
         body = content?["body"]?.string
         membership = content?["membership"]?.string
         messageType = content?["msgtype"]?.string
@@ -45,6 +54,8 @@ package struct PushEvent: Sendable {
         // A set: the list may be long, and every member of the room is looked for in it.
         mentionedUsers = mentions.map { mentions in
             let ids = mentions["user_ids"]?.elements.compactMap { $0.string }
+                // A longer string is not a user ID, and is costly to hash.
+                .filter { $0.utf8.count <= 255 }
             return Set((ids ?? []).map(UserID.init(trusted:)))
         }
         mentionsRoom = mentions?["room"]?.bool ?? false
@@ -91,7 +102,11 @@ package struct PushEvent: Sendable {
 
     private func view(at keys: [String]) -> JSONView? {
         var view = content
-        for key in keys { view = view?[key] }
+        for key in keys {
+            // A path can be much longer than the content is deep.
+            guard let parent = view else { return nil }
+            view = parent[key]
+        }
         return view
     }
 }

@@ -108,9 +108,12 @@ package struct PushRuleSet: Sendable {
     /// Enabled rules that could match, most important first.
     private let rules: [Rule]
 
-    /// Conditions that read a text as long as the event: judging one takes time in proportion to
-    /// this and to the event's size.
-    package let textConditionCount: Int
+    /// The number of conditions that may read all of an event's content.
+    private let contentConditionCount: Int
+    /// The number of conditions that read a field outside the content, such as the type.
+    private let fieldConditionCount: Int
+    /// The work of all conditions that does not depend on the event.
+    private let fixedWork: Int
 
     /// No member event notifies somebody who is in the room: most rules that people make leave that as it is.
     package let passesOverMembers: Bool
@@ -135,9 +138,12 @@ package struct PushRuleSet: Sendable {
             }
         }
         self.rules = compiled
-        textConditionCount = compiled.reduce(0) { count, rule in
-            count + rule.conditions.count { $0.readsText }
+        let conditions = compiled.flatMap { rule in
+            rule.conditions + (rule.type.map { [PushCondition.equals(.type, $0)] } ?? [])
         }
+        contentConditionCount = conditions.count { $0.readsContent }
+        fieldConditionCount = conditions.count { $0.readsText && !$0.readsContent }
+        fixedWork = conditions.reduce(0) { $0 + $1.fixedWork }
         // What comes first settles it: a rule that may notify, or one that takes all member events and does not.
         let decisive = compiled.first { $0.mayNotifyOfMembers || $0.silencesMembers }
         passesOverMembers = decisive?.mayNotifyOfMembers != true
@@ -158,6 +164,14 @@ package struct PushRuleSet: Sendable {
         case .sender:
             [.isFrom(UserID(trusted: rule.id))]
         }
+    }
+
+    /// Estimates the work of evaluating every rule for `event`, in bytes read.
+    ///
+    /// Callers that evaluate many events subtract the result from a budget.
+    package func work(for event: PushEvent) -> Int {
+        fixedWork + contentConditionCount * event.contentBytes
+            + fieldConditionCount * event.longestFieldBytes
     }
 
     /// What the event does to the recipient. Nobody is notified of their own events.

@@ -187,7 +187,10 @@ extension ReadView {
             let rows = try rows(of: notice.roomID),
             try rows.event(at: notice.position)?.redactedBy == nil
         else { return false }
-        return try !hasRead(notice.position, thread: notice.thread, reader, in: rows)
+        return try !readPositions(of: reader, in: rows).hasRead(
+            notice.position.raw,
+            thread: notice.thread
+        )
     }
 
     /// What an account knows of a room since an invitation; nil while it has yet to hear of that.
@@ -199,16 +202,11 @@ extension ReadView {
         return row.flatMap { $0.position < invitation.position ? nil : $0 }
     }
 
-    /// Whether somebody has read an event, by a receipt or by what they said since.
-    func hasRead(
-        _ position: StreamPosition,
-        thread: String?,
-        _ reader: PushReader,
-        in rows: RoomRows
-    ) throws -> Bool {
+    /// Returns how far `reader` has read a room. Sending an event counts as reading up to it.
+    func readPositions(of reader: PushReader, in rows: RoomRows) throws -> ReadPositions {
         // Counting finds out what they said.
         _ = try unread(of: reader, in: rows.roomID)
-        return try service.opened.unread.hasRead(position, thread: thread, reader.userID, in: rows)
+        return try service.opened.unread.readPositions(of: reader.userID, in: rows)
     }
 
     /// How many events of a room notify somebody who is in it and has not read them.

@@ -7,7 +7,7 @@ import Projections
 import Sync
 
 extension ReadView {
-    /// Bytes of content times conditions that read them, for one page.
+    /// The budget of one page: bytes of content plus push rule work (`PushRuleSet.work`).
     private static var noticeWorkMax: Int { 64 << 20 }
 
     /// `GET /notifications`: what notified a user in the rooms they are in, the latest first. It is judged again as
@@ -29,9 +29,6 @@ extension ReadView {
                 try NoticeSource($0, reader, before: end, self)
             }
             var rowsLeft = settings.pageRowsMax
-            // Own rules over long events are work that others may make as large as they like.
-            let readings =
-                reader.wishes.areDefaults ? 1 : reader.wishes.rules.textConditionCount + 1
             var workLeft = Self.noticeWorkMax
             var found = 0
             var writer = JSONWriter(reserving: 4_096)
@@ -40,24 +37,23 @@ extension ReadView {
             writer.beginArray()
             // Where the next page begins: before all that was looked at.
             var next: UInt64?
-            while let latest = sources.indices.max(by: {
-                sources[$0].timestamp ?? 0 < sources[$1].timestamp ?? 0
-            }), let time = sources[latest].timestamp {
+            var queue = SourceQueue(sources.map(\.timestamp))
+            while let (time, latest) = queue.newest {
                 let isFull = found >= limit || writer.bytes.count >= settings.pageBytesMax
                 let isSpent = rowsLeft <= 0 || workLeft <= 0
                 // Events of one moment stay together.
                 if isFull || isSpent, time != next { break }
                 next = time
                 rowsLeft -= 1
-                workLeft -= sources[latest].contentBytes * readings
-                if let (event, outcome) = try sources[latest].take(),
+                if let (event, outcome) = try sources[latest].take(charging: &workLeft),
                     outcome.highlights || !wantsHighlights
                 {
                     found += 1
                     try sources[latest].write(event, outcome, to: requester, into: &writer)
                 }
+                queue.advanceNewest(to: sources[latest].timestamp)
             }
-            let isOver = sources.allSatisfy { $0.timestamp == nil }
+            let isOver = queue.newest == nil
             writer.endArray()
             if let next, !isOver { writer.member("next_token", String(next)) }
             writer.endObject()
@@ -75,6 +71,40 @@ extension ReadView {
     }
 }
 
+/// The indexes of the rooms that have events left, ordered by the timestamp of their next event.
+private struct SourceQueue {
+    typealias Entry = (time: UInt64, index: Int)
+
+    /// Sorted, newest last.
+    private var entries: [Entry]
+
+    init(_ times: [UInt64?]) {
+        entries = times.enumerated().compactMap { index, time in time.map { ($0, index) } }
+        entries.sort(by: Self.isOlder)
+    }
+
+    var newest: Entry? { entries.last }
+
+    /// Moves the newest room to the position of its next event, or removes it if `time` is nil.
+    mutating func advanceNewest(to time: UInt64?) {
+        guard let index = entries.popLast()?.index, let time else { return }
+        var (low, high) = (0, entries.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if Self.isOlder(entries[middle], (time, index)) {
+                low = middle + 1
+            } else {
+                high = middle
+            }
+        }
+        entries.insert((time, index), at: low)
+    }
+
+    private static func isOlder(_ a: Entry, _ b: Entry) -> Bool {
+        (a.time, b.index) < (b.time, a.index)
+    }
+}
+
 /// A room's events, the latest first, of which some notified somebody.
 private struct NoticeSource {
     private let reader: PushReader
@@ -85,10 +115,11 @@ private struct NoticeSource {
     /// They came in here.
     private let start: StreamPosition
     private var event: RenderedEvent?
+    /// Loaded for the room's first notification and reused for the others.
+    private var read: ReadPositions?
 
     /// When the next event was sent; nil where there is none.
     var timestamp: UInt64? { event?.timestamp }
-    var contentBytes: Int { event?.content.count ?? 0 }
 
     init?(
         _ roomID: String,
@@ -147,19 +178,21 @@ private struct NoticeSource {
         return found
     }
 
-    /// The next event, if it notified.
-    mutating func take() throws -> (RenderedEvent, PushOutcome)? {
+    /// Returns the next event if it notified the user, and subtracts its cost from `workLeft`.
+    mutating func take(charging workLeft: inout Int) throws -> (RenderedEvent, PushOutcome)? {
         guard let event else { return nil }
+        workLeft -= event.content.count
         try goOn(below: StreamPosition(event.position))
         guard event.sender != reader.userID, event.redactedBy == nil, access.permits(event),
             !reader.wishes.ignored.contains(event.sender),
             let judged = view.service.opened.unread.events.parsed(event, in: rows)
         else { return nil }
+        if !reader.wishes.areDefaults { workLeft -= reader.wishes.rules.work(for: judged) }
         let outcome = reader.wishes.rules.evaluate(judged, in: room, for: recipient)
         return outcome.notifies ? (event, outcome) : nil
     }
 
-    func write(
+    mutating func write(
         _ event: RenderedEvent,
         _ outcome: PushOutcome,
         to requester: Requester,
@@ -175,13 +208,9 @@ private struct NoticeSource {
         writer.endArray()
         writer.key("event")
         try access.extras(event, for: requester).write(into: &writer, roomID: nil, now: view.now())
-        let isRead = try view.hasRead(
-            StreamPosition(event.position),
-            thread: event.threadRoot,
-            reader,
-            in: rows
-        )
-        writer.member("read", isRead)
+        let read = try read ?? view.readPositions(of: reader, in: rows)
+        self.read = read
+        writer.member("read", read.hasRead(event.position, thread: event.threadRoot))
         writer.member("room_id", rows.roomID)
         writer.member("ts", Int64(clamping: event.timestamp))
         writer.endObject()

@@ -128,6 +128,7 @@ final class UnreadCounter: Sendable {
         let receipts =
             try known?.lastReceipt == lastReceipt
             ? known?.receipts ?? receipts(of: userID, in: rows) : receipts(of: userID, in: rows)
+        let budget = UnreadScan.Budget()
         func scan(
             _ read: ReadPositions,
             after counted: UnreadScan.Counted? = nil,
@@ -142,7 +143,8 @@ final class UnreadCounter: Sendable {
                 read: read,
                 after: counted,
                 in: threads,
-                rowsMax: rowsMax
+                rowsMax: rowsMax,
+                budget: budget
             )
         }
         // A new name is a member event too, but the stay goes on.
@@ -270,17 +272,12 @@ final class UnreadCounter: Sendable {
         return made
     }
 
-    /// Whether somebody has read an event, by a receipt or by what they had said when it was last counted.
-    func hasRead(
-        _ position: StreamPosition,
-        thread: String?,
-        _ userID: String,
-        in rows: RoomRows
-    ) throws -> Bool {
+    /// Returns how far a user has read a room, according to their receipts and to the events that
+    /// they had sent when the room was last counted.
+    func readPositions(of userID: String, in rows: RoomRows) throws -> ReadPositions {
         let key = Key(userID: userID, roomID: rows.roomID)
         let known = entries.withLock(of: key) { $0.find(key) }
-        if known?.read.hasRead(position.raw, thread: thread) == true { return true }
-        return try receipts(of: userID, in: rows).hasRead(position.raw, thread: thread)
+        return try receipts(of: userID, in: rows, addedTo: known?.read)
     }
 
     /// The same where there were but messages in a range, which others were told of already. Nil where more is
@@ -378,8 +375,12 @@ final class UnreadCounter: Sendable {
         )
     }
 
-    private func receipts(of userID: String, in rows: RoomRows) throws -> ReadPositions {
-        var receipts = ReadPositions(everything: 0)
+    private func receipts(
+        of userID: String,
+        in rows: RoomRows,
+        addedTo base: ReadPositions? = nil
+    ) throws -> ReadPositions {
+        var receipts = base ?? ReadPositions(everything: 0)
         for receipt in try rows.reader.receipts(of: userID, in: rows.room) {
             receipts.read(to: receipt.position, thread: receipt.thread)
         }

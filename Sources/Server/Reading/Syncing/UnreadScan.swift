@@ -30,9 +30,12 @@ struct UnreadScan {
         let end: StreamPosition
     }
 
-    /// Bytes of content times conditions that read them, for one room: a tenth of a second or so.
-    /// Beyond it the count stays what it is.
-    private static let workMax = 64 << 20
+    /// The push rule work (`PushRuleSet.work`) that remains for counting one room. All scans of one
+    /// count share it. When it is spent, older events are not counted.
+    final class Budget {
+        /// Initially about a tenth of a second.
+        fileprivate var workLeft = 64 << 20
+    }
 
     private let userID: String
     private let wishes: AccountCache.Wishes
@@ -42,7 +45,7 @@ struct UnreadScan {
     private let counted: Counted?
     private let threads: Set<String>?
     private var rowsLeft: Int
-    private var workLeft = Self.workMax
+    private let budget: Budget
     private var found: Found
     private var recipient: PushRecipient?
 
@@ -60,7 +63,8 @@ struct UnreadScan {
         read: ReadPositions,
         after counted: Counted?,
         in threads: Set<String>?,
-        rowsMax: Int
+        rowsMax: Int,
+        budget: Budget = Budget()
     ) {
         self.userID = userID
         self.wishes = wishes
@@ -69,6 +73,7 @@ struct UnreadScan {
         self.events = events
         self.counted = counted
         self.threads = threads
+        self.budget = budget
         rowsLeft = rowsMax
         found = Found(read: read)
     }
@@ -147,13 +152,13 @@ struct UnreadScan {
     private mutating func judge(_ event: RenderedEvent, _ judged: PushEvent?) throws -> Bool {
         let recipient = try recipient ?? rows.recipient(userID, wishes)
         self.recipient = recipient
-        // Own rules over long events are work that others may make as large as they like.
-        if !wishes.areDefaults {
-            workLeft -= event.content.count * wishes.rules.textConditionCount
-            guard workLeft >= 0 else { return false }
-        }
         // What cannot be read notifies nobody, and keeps nobody from the rest.
         guard let judged else { return true }
+        // The row limit alone bounds the work of the default rules.
+        if !wishes.areDefaults {
+            budget.workLeft -= wishes.rules.work(for: judged)
+            guard budget.workLeft >= 0 else { return false }
+        }
         let outcome = wishes.rules.evaluate(judged, in: room, for: recipient)
         if outcome.notifies {
             let last = found.pieces.count - 1

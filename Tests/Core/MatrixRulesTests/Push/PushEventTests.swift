@@ -1,0 +1,14 @@
+import MatrixModel
+import MatrixRules
+import Testing
+
+@Suite("Events prepared for push rules")
+struct PushEventTests {
+    @Test("Mentions that are too long to be user IDs are ignored")
+    func longMentions() {
+        let ids = [255, 256].map { String(repeating: "a", count: $0) }
+        let content = json(#"{"m.mentions":{"user_ids":["\#(ids[0])","\#(ids[1])"]}}"#)
+        let event = PushEvent(type: "m.room.message", sender: bob, roomID: room, content: content)
+        #expect(event.mentionedUsers == [UserID(trusted: ids[0])])
+    }
+}
