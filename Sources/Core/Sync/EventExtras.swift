@@ -30,6 +30,9 @@ package struct EventExtras: Sendable {
         self.redactedBecause = redactedBecause
     }
 
+    /// The approximate size of the event together with its bundled aggregations.
+    package var bytesWithRelations: Int { event.members.count + (relations?.byteCount ?? 0) }
+
     /// - Parameters:
     ///   - roomID: nil inside a sync, where the room is known from the place.
     ///   - now: milliseconds since 1970, for `age`.

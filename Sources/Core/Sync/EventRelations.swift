@@ -30,6 +30,13 @@ package final class EventRelations: Sendable {
         self.thread = thread
     }
 
+    /// The approximate size of the bundled events and event IDs.
+    var byteCount: Int {
+        let events =
+            (replacement?.bytesWithRelations ?? 0) + (thread?.latest.bytesWithRelations ?? 0)
+        return references.reduce(events) { $0 + $1.utf8.count }
+    }
+
     func write(into writer: inout JSONWriter, roomID: String?, now: UInt64) {
         writer.beginObject()
         if !references.isEmpty {

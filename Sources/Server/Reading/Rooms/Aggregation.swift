@@ -8,18 +8,25 @@ import Sync
 
 /// Tells events together with what relates to them, as far as one reader may know of that. A room in which
 /// nothing does costs nothing.
-struct Aggregation {
-    let rows: RoomRows
+///
+/// Create one instance per request and room: it caches the ignore list and holds a work budget.
+final class Aggregation {
+    private let rows: RoomRows
     /// The room's last event that anything relates to (`RoomHeadRow.lastRelated`).
-    let lastRelated: StreamPosition
-    let userID: String
+    private let lastRelated: StreamPosition
+    private let userID: String
     /// Nil for somebody who was in all along.
-    let access: RoomAccess?
-    /// Whom the reader ignores: asked for only where it matters.
-    let ignored: () throws -> Set<String>
+    private let access: RoomAccess?
+    private let loadIgnored: () throws -> Set<String>
     /// An event with everything else that the reader is told about it.
     let extras: (RenderedEvent) throws -> EventExtras
+    private var cachedIgnored: Set<String>?
+    /// The bytes that may still be read in search of the latest valid edits. When they are spent,
+    /// only the last edit of each event is examined.
+    private var editBytesLeft = 16 << 20
 
+    /// The cost of scanning one relation row, in equivalent bytes.
+    private static let editRowBytes = 512
     /// Of references to an event the newest are told: whoever wants all asks for its relations.
     private static let referencesMax = 100
     private static let rowsMax = 1_000
@@ -28,7 +35,34 @@ struct Aggregation {
     /// Nodes whose clocks are further apart do not both lead: an edit is newer by its time, not by its place.
     private static let clocksApartMilliseconds: UInt64 = 1_000
 
-    func complete(_ events: inout [EventExtras]) throws {
+    init(
+        rows: RoomRows,
+        lastRelated: StreamPosition,
+        userID: String,
+        access: RoomAccess?,
+        ignored: @escaping () throws -> Set<String>,
+        extras: @escaping (RenderedEvent) throws -> EventExtras
+    ) {
+        self.rows = rows
+        self.lastRelated = lastRelated
+        self.userID = userID
+        self.access = access
+        loadIgnored = ignored
+        self.extras = extras
+    }
+
+    /// Returns the users whom the reader ignores. The list is loaded on first use.
+    func ignored() throws -> Set<String> {
+        let ignored = try cachedIgnored ?? loadIgnored()
+        cachedIgnored = ignored
+        return ignored
+    }
+
+    /// Adds the bundled aggregations to `events`.
+    ///
+    /// - Parameter bytesMax: The event that reaches this total size, bundled events included, becomes
+    ///   the last one. The events after it are removed.
+    func complete(_ events: inout [EventExtras], bytesMax: Int = .max) throws {
         let places = events.indices.filter {
             events[$0].event.position <= lastRelated.raw && !events[$0].event.isState
         }
@@ -41,10 +75,22 @@ struct Aggregation {
                 )
             }
         )
-        for (place, summary) in zip(places, summaries) {
-            guard let summary else { continue }
-            events[place].relations = try relations(of: events[place].event, summary)
+        var pending = Array(zip(places, summaries))[...]
+        var bytesLeft = bytesMax
+        for place in events.indices {
+            if pending.first?.0 == place, let summary = pending.removeFirst().1 {
+                events[place].relations = try relations(of: events[place].event, summary)
+            }
+            bytesLeft -= events[place].bytesWithRelations
+            if bytesLeft <= 0 { return events.removeSubrange((place + 1)...) }
         }
+    }
+
+    /// Returns one event with its bundled aggregations.
+    func completed(_ event: RenderedEvent) throws -> EventExtras {
+        var events = [try extras(event)]
+        try complete(&events)
+        return events[0]
     }
 
     /// Nil where the reader knows of none.
@@ -78,16 +124,17 @@ struct Aggregation {
             by: event.sender,
             in: rows.room
         ) { position in
+            let edit = permits(position) ? try rows.event(at: position) : nil
+            editBytesLeft -= Self.editRowBytes + (edit?.members.count ?? 0)
             rowsLeft -= 1
-            guard permits(position), let edit = try rows.event(at: position),
-                replaces(edit, event)
-            else { return rowsLeft > 0 }
+            let mayContinue = rowsLeft > 0 && editBytesLeft > 0
+            guard let edit, replaces(edit, event) else { return mayContinue }
             guard let best = latest else {
                 latest = edit
-                return true
+                return mayContinue
             }
             if (edit.timestamp, edit.eventID) > (best.timestamp, best.eventID) { latest = edit }
-            return edit.timestamp + Self.clocksApartMilliseconds >= best.timestamp && rowsLeft > 0
+            return edit.timestamp + Self.clocksApartMilliseconds >= best.timestamp && mayContinue
         }
         return latest
     }
@@ -143,11 +190,9 @@ struct Aggregation {
             }
         }
         guard count > 0, latest > .zero, let event = try rows.event(at: latest) else { return nil }
-        var told = [try extras(event)]
-        try complete(&told)
         return EventRelations.ThreadPart(
             count: count,
-            latest: told[0],
+            latest: try completed(event),
             hasOwn: try root.sender == userID || hasSpoken(userID, in: start)
         )
     }
@@ -194,15 +239,23 @@ struct Aggregation {
 }
 
 extension ReadView {
-    /// Events of a room with all that this reader is told of them.
-    func told(
-        _ events: [RenderedEvent],
-        _ access: RoomAccess,
-        to requester: Requester
+    /// Returns the events of `page` with their bundled aggregations.
+    ///
+    /// Bundled events count towards `pageBytesMax`, so this can shorten the page.
+    func aggregate(
+        _ page: inout Page,
+        reverse: Bool,
+        _ aggregation: Aggregation
     ) throws -> [EventExtras] {
-        var told = try events.map { try access.extras($0, for: requester) }
-        try aggregation(access, requester).complete(&told)
-        return told
+        var events = try page.events.map(aggregation.extras)
+        try aggregation.complete(&events, bytesMax: settings.pageBytesMax)
+        if events.count < page.events.count, let last = events.last {
+            let position = StreamPosition(last.event.position)
+            page.events.removeSubrange(events.count...)
+            page.next = reverse ? position : position.next
+            page.isFull = true
+        }
+        return events
     }
 
     func aggregation(_ access: RoomAccess, _ requester: Requester) throws -> Aggregation {

@@ -16,9 +16,8 @@ extension ReadView {
         try answering {
             let (access, event) = try visibleEvent(roomID, eventID, requester)
             var writer = JSONWriter(reserving: 1_024)
-            for event in try told([event], access, to: requester) {
-                event.write(into: &writer, roomID: roomID, now: now())
-            }
+            try aggregation(access, requester).completed(event)
+                .write(into: &writer, roomID: roomID, now: now())
             return writer.finish()
         }
     }
@@ -114,33 +113,47 @@ extension ReadView {
             let position = StreamPosition(event.position)
             var before = Page(start: position, limit: limit / 2)
             var after = Page(start: position.next, limit: limit - limit / 2)
-            try fill(&before, access, from: .zero, to: position, reverse: true, filter)
+            let aggregation = try aggregation(access, requester)
+            let ignored = try aggregation.ignored()
+            try fill(
+                &before,
+                access,
+                from: .zero,
+                to: position,
+                reverse: true,
+                filter,
+                ignoring: ignored
+            )
             try fill(
                 &after,
                 access,
                 from: position.next,
                 to: end(of: access.rows),
                 reverse: false,
-                filter
+                filter,
+                ignoring: ignored
             )
-            return try write(event, before, after, access, requester, filter)
+            var events = [try aggregation.completed(event)]
+            events += try aggregate(&after, reverse: false, aggregation)
+            events += try aggregate(&before, reverse: true, aggregation)
+            return try write(event, before, after, events, access, filter)
         }
     }
 
+    /// - Parameter events: `event`, then the events of `after` and `before`, with their aggregations.
     private func write(
         _ event: RenderedEvent,
         _ before: Page,
         _ after: Page,
+        _ events: [EventExtras],
         _ access: RoomAccess,
-        _ requester: Requester,
         _ filter: EventFilter
     ) throws -> [UInt8] {
         let now = now()
         let roomID = access.rows.roomID
         let partition = access.rows.reader.partition
         var writer = JSONWriter(reserving: 4_096)
-        let events = [event] + after.events + before.events
-        var told = try told(events, access, to: requester)[...]
+        var told = events[...]
         func add(_ count: Int) {
             for event in told.prefix(count) { event.write(into: &writer, roomID: roomID, now: now) }
             told = told.dropFirst(count)

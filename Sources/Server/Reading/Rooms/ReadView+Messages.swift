@@ -49,24 +49,34 @@ extension ReadView {
             let from = try place(request.from, access, end, or: first) ?? first
             let to = try place(request.to, access, end, or: last)
             var page = Page(start: from, limit: filter.limit.map { min($0, limit) } ?? limit)
+            let aggregation = try aggregation(access, requester)
             if !filter.isClosed, filter.permits(room: request.roomID) {
                 let lower = backwards ? to ?? .zero : from
                 let upper = backwards ? from : to ?? end
-                try fill(&page, access, from: lower, to: upper, reverse: backwards, filter)
+                try fill(
+                    &page,
+                    access,
+                    from: lower,
+                    to: upper,
+                    reverse: backwards,
+                    filter,
+                    ignoring: aggregation.ignored()
+                )
             }
+            let events = try aggregate(&page, reverse: backwards, aggregation)
             // Only an empty page has no `end`. Clients stop there; some begin anew, and never end,
             // when the last page that holds something lacks it.
             let stop = page.isFull || !page.events.isEmpty ? page.next : nil
-            return try write(page, from: from, end: stop, access, requester, filter)
+            return try write(page, events, from: from, end: stop, access, filter)
         }
     }
 
     private func write(
         _ page: Page,
+        _ events: [EventExtras],
         from: StreamPosition,
         end: StreamPosition?,
         _ access: RoomAccess,
-        _ requester: Requester,
         _ filter: EventFilter
     ) throws -> [UInt8] {
         let now = now()
@@ -75,7 +85,7 @@ extension ReadView {
         writer.beginObject()
         writer.key("chunk")
         writer.beginArray()
-        for event in try told(page.events, access, to: requester) {
+        for event in events {
             event.write(into: &writer, roomID: access.rows.roomID, now: now)
         }
         writer.endArray()
@@ -119,11 +129,11 @@ extension ReadView {
         from lower: StreamPosition,
         to upper: StreamPosition,
         reverse: Bool,
-        _ filter: EventFilter
+        _ filter: EventFilter,
+        ignoring ignored: Set<String>
     ) throws {
         var rowsLeft = settings.pageRowsMax
         var bytesLeft = settings.pageBytesMax
-        let ignored = try ignored(by: access.userID).value
         var found = page
         func take(
             _ position: StreamPosition,
@@ -158,9 +168,11 @@ extension ReadView {
             }
         } else {
             try access.timeline(from: lower, to: upper, reverse: reverse) { passing in
-                try take(passing.position) {
+                var cost = 0
+                defer { rowsLeft -= cost }
+                return try take(passing.position) {
                     let isUnwanted = passing.glance?.isUnwanted(ignoring: ignored) ?? false
-                    return isUnwanted ? nil : try render(passing, filter)
+                    return isUnwanted ? nil : try render(passing, filter, cost: &cost)
                 }
             }
         }
@@ -169,9 +181,13 @@ extension ReadView {
 
     /// The event if the filter lets it pass. What the filter refuses by type or sender is not
     /// opened.
+    ///
+    /// - Parameter cost: In rows. It increases by one per KiB of an event that is opened and then
+    ///   rejected, because no byte limit covers such events.
     func render(
         _ passing: RoomRows.Passing,
-        _ filter: EventFilter
+        _ filter: EventFilter,
+        cost: inout Int
     ) throws -> RenderedEvent? {
         if filter.isOpen { return try passing.render() }
         if let glance = passing.glance,
@@ -183,7 +199,10 @@ extension ReadView {
         guard filter.permits(type: event.type, sender: event.sender) else { return nil }
         if let wanted = filter.containsURL {
             let content = try? JSONDocument(parsing: event.content).root
-            guard (content?["url"]?.string != nil) == wanted else { return nil }
+            guard (content?["url"]?.string != nil) == wanted else {
+                cost += event.members.count / 1_024
+                return nil
+            }
         }
         return event
     }

@@ -44,6 +44,7 @@ extension ReadView {
             let from = try place(request.from, access, end, or: first) ?? first
             let to = try place(request.to, access, end, or: last) ?? last
             var page = Page(start: from, limit: limit)
+            let aggregation = try aggregation(access, requester)
             try fill(
                 &page,
                 access,
@@ -52,15 +53,17 @@ extension ReadView {
                 from: backwards ? to : from,
                 upTo: backwards ? from : to,
                 reverse: backwards,
-                recurses: recurses == true
+                recurses: recurses == true,
+                ignoring: aggregation.ignored()
             )
+            let events = try aggregate(&page, reverse: backwards, aggregation)
             let partition = access.rows.reader.partition
             let now = now()
             var writer = JSONWriter(reserving: 512 + page.events.count * 512)
             writer.beginObject()
             writer.key("chunk")
             writer.beginArray()
-            for event in try told(page.events, access, to: requester) {
+            for event in events {
                 event.write(into: &writer, roomID: request.roomID, now: now)
             }
             writer.endArray()
@@ -87,13 +90,13 @@ extension ReadView {
         from lower: StreamPosition,
         upTo upper: StreamPosition,
         reverse: Bool,
-        recurses: Bool
+        recurses: Bool,
+        ignoring ignored: Set<String>
     ) throws {
         guard lower < upper else { return }
         let rows = access.rows
         let keys = rows.reader.keys
         let room = rows.room.number
-        let ignored = try ignored(by: access.userID).value
         var rowsLeft = settings.pageRowsMax
         var bytesLeft = settings.pageBytesMax
         var found = page
@@ -205,7 +208,7 @@ extension ReadView {
         let rows = access.rows
         let keys = rows.reader.keys
         let aggregation = try aggregation(access, requester)
-        let ignored = try ignored(by: requester.userID).value
+        let ignored = try aggregation.ignored()
         var rowsLeft = settings.pageRowsMax
         var bytesLeft = settings.pageBytesMax
         var found: [EventExtras] = []
@@ -228,11 +231,10 @@ extension ReadView {
             else { return true }
             // A thread stays where its root is by somebody who is ignored.
             let shown = ignored.contains(event.sender) ? event.emptied : event
-            var told = [try access.extras(shown, for: requester)]
-            try aggregation.complete(&told)
-            guard told[0].relations?.thread != nil else { return true }
-            bytesLeft -= shown.members.count
-            found.append(told[0])
+            let completed = try aggregation.completed(shown)
+            guard completed.relations?.thread != nil else { return true }
+            bytesLeft -= completed.bytesWithRelations
+            found.append(completed)
             return true
         }
         return (found, next)

@@ -319,10 +319,13 @@ struct SectionBuilder {
         }
         func take(_ passing: RoomRows.Passing) throws -> Bool {
             guard let glance = passing.glance else { return true }
-            if !isClosed, wants(glance, wishes), let event = try view.render(passing, wishes) {
+            var cost = wishes.rowCost
+            if !isClosed, wants(glance, wishes),
+                let event = try view.render(passing, wishes, cost: &cost)
+            {
                 return page.add(event, at: passing.position)
             }
-            return try page.pass(at: passing.position, cost: wishes.rowCost) {
+            return try page.pass(at: passing.position, cost: cost) {
                 try glance.isState ? passing.render() : nil
             }
         }

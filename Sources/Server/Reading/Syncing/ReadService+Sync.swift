@@ -428,7 +428,9 @@ extension ReadView {
     func ignored(by user: String) throws -> Stored<Set<String>> {
         let stored = try storedAccountData(user, "", "m.ignored_user_list")
         let content = stored.value.flatMap { try? JSONDocument(parsing: $0).root }
-        let users = content?["ignored_users"].map { $0.members.map(\.key) } ?? []
+        let keys = content?["ignored_users"].map { $0.members.map(\.key) } ?? []
+        // A longer string is not a user ID, and is costly to hash.
+        let users = keys.filter { $0.utf8.count <= 255 }
         return Stored(value: Set(users).subtracting([user]), index: stored.index)
     }
 }
