@@ -89,6 +89,27 @@ struct SlidingSyncTests {
         #expect(rooms(try scene.told(list(0...99), from: first)).count == 3)
     }
 
+    @Test("Each room gets the union of the lists and the subscription that contain it")
+    func overlappingLists() throws {
+        let scene = Scene(rooms: 4)
+        let answer = try scene.told(
+            #"""
+            {"lists":{
+              "a":{"ranges":[[0,0],[2,2]],"required_state":[["m.room.create",""]],"timeline_limit":1},
+              "b":{"ranges":[[0,1]],"required_state":[["m.room.join_rules",""]],"timeline_limit":1},
+              "c":{"ranges":[[1,1]],"required_state":[["m.room.create",""]],"timeline_limit":2}},
+             "room_subscriptions":{"!r1:t":{"required_state":[["m.room.power_levels",""]]}}}
+            """#
+        )
+        let rooms = scene.rooms.reversed().map { answer.at("rooms", $0) }
+        let both = ["m.room.create", "m.room.join_rules"]
+        #expect(
+            rooms.map { $0?["required_state"].types.sorted() }
+                == [both, both, ["m.room.create", "m.room.power_levels"], nil]
+        )
+        #expect(rooms.map { $0?["timeline"]?.count } == [1, 2, 1, nil])
+    }
+
     @Test("What happens out of range is told once the room is in range, and then from anew")
     func outOfRange() throws {
         let scene = Scene()
@@ -238,6 +259,21 @@ struct SlidingSyncTests {
         let answer = try scene.node.slide(scene.user, list(0...99), from: old.text, timeout: 30_000)
         let anew = try #require(try answer.view)
         #expect(anew.at("rooms", scene.rooms[0], "initial")?.bool == true)
+    }
+
+    @Test("An extension with a scope covers only the rooms of the named lists and subscriptions")
+    func extensionScope() throws {
+        let scene = Scene(rooms: 4)
+        for room in scene.rooms { scene.world.setAccountData(alice, "m.tag", "{}", in: room) }
+        let answer = try scene.told(
+            #"""
+            {"lists":{"a":{"ranges":[[0,0]]},"b":{"ranges":[[1,1]]}},
+             "room_subscriptions":{"!r0:t":{},"!r1:t":{}},
+             "extensions":{"account_data":{"enabled":true,"lists":["b"],"rooms":["!r0:t"]}}}
+            """#
+        )
+        let data = answer.at("extensions", "account_data", "rooms")?.members.map(\.key)
+        #expect(data == ["!r0:t", "!r2:t"])
     }
 
     @Test("Account data, receipts and typing come for rooms that the client was told of")

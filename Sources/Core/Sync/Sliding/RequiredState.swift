@@ -6,31 +6,20 @@ import Primitives
 /// the timeline's events are about.
 package struct RequiredState: Hashable, Sendable {
     /// What is wanted of one type.
-    package struct Entry: Hashable, Sendable {
+    package struct Entry: Sendable {
         /// `*` for any.
         package let type: String
         /// Sorted, each once. Empty where all are wanted.
         package let stateKeys: [String]
 
         package var wantsAll: Bool { stateKeys.isEmpty }
-
-        /// By bytes: who wants the same is told the same, and state goes by bytes.
-        package static func == (a: Entry, b: Entry) -> Bool {
-            a.type.sameBytes(as: b.type)
-                && a.stateKeys.elementsEqual(b.stateKeys) { $0.sameBytes(as: $1) }
-        }
-
-        func wants(_ stateKey: String, by user: String) -> Bool {
-            wantsAll
-                || stateKeys.contains {
-                    $0 == stateKey || $0 == RequiredState.me && stateKey == user
-                }
-        }
     }
 
     /// By type, each once.
     package let entries: [Entry]
     package let isLazy: Bool
+    /// The pairs of `entries` for lookups. Like room state, they are compared by bytes.
+    private let slots: Set<StateSlot>
 
     package static let any = "*"
     package static let me = "$ME"
@@ -42,34 +31,47 @@ package struct RequiredState: Hashable, Sendable {
     package static let ownMember = RequiredState([("m.room.member", me)])
 
     package init(_ pairs: [(type: String, stateKey: String)]) {
-        var keys: [String: Set<String>] = [:]
+        var slots: Set<StateSlot> = []
         var isLazy = false
         for (type, stateKey) in pairs {
             if stateKey == Self.lazy {
                 isLazy = isLazy || type == "m.room.member" || type == Self.any
             } else {
-                keys[type, default: []].insert(stateKey)
+                slots.insert(StateSlot(type, stateKey))
             }
         }
+        self.init(slots, isLazy: isLazy)
+    }
+
+    /// Creates the state that any of `states` requires, in a single pass.
+    package init(unionOf states: [RequiredState]) {
+        if let first = states.first, states.dropFirst().allSatisfy({ $0 == first }) {
+            self = first
+        } else {
+            self.init(Set(states.flatMap(\.slots)), isLazy: states.contains { $0.isLazy })
+        }
+    }
+
+    private init(_ all: Set<StateSlot>, isLazy: Bool) {
         self.isLazy = isLazy
-        entries = keys.sorted { $0.key < $1.key }.map { type, keys in
-            Entry(type: type, stateKeys: keys.contains(Self.any) ? [] : keys.sorted())
+        slots = all.filter { $0.key == Self.any || !all.contains(StateSlot($0.type, Self.any)) }
+        var entries: [Entry] = []
+        var rest = slots.sorted()[...]
+        while let first = rest.first {
+            let keys = rest.prefix { $0.type.sameBytes(as: first.type) }.map(\.key)
+            entries.append(Entry(type: first.type, stateKeys: first.key == Self.any ? [] : keys))
+            rest = rest.dropFirst(keys.count)
         }
+        self.entries = entries
     }
 
-    /// What is wanted by the one or the other.
-    package func union(_ other: RequiredState) -> RequiredState {
-        self == other ? self : RequiredState(pairs + other.pairs)
+    package static func == (a: RequiredState, b: RequiredState) -> Bool {
+        a.isLazy == b.isLazy && a.slots == b.slots
     }
 
-    private var pairs: [(type: String, stateKey: String)] {
-        var pairs: [(type: String, stateKey: String)] = []
-        if isLazy { pairs.append(("m.room.member", Self.lazy)) }
-        for entry in entries {
-            if entry.wantsAll { pairs.append((entry.type, Self.any)) }
-            for stateKey in entry.stateKeys { pairs.append((entry.type, stateKey)) }
-        }
-        return pairs
+    package func hash(into hasher: inout Hasher) {
+        hasher.combine(isLazy)
+        hasher.combine(slots)
     }
 
     /// Some state key is wanted of every type.
@@ -83,22 +85,19 @@ package struct RequiredState: Hashable, Sendable {
 
     /// Whether it is wanted whatever the timeline holds.
     package func names(_ type: String, _ stateKey: String, by user: String) -> Bool {
-        entries.contains {
-            ($0.type == type || $0.type == Self.any) && $0.wants(stateKey, by: user)
-        }
+        matches(type, stateKey) || stateKey.sameBytes(as: user) && matches(type, Self.me)
     }
 
     /// Whoever was told this lacks nothing of the other.
     package func covers(_ other: RequiredState) -> Bool {
-        guard isLazy || !other.isLazy else { return false }
-        return other.entries.allSatisfy { wanted in
-            entries.contains { known in
-                (known.type == wanted.type || known.type == Self.any)
-                    && (known.wantsAll
-                        || !wanted.wantsAll
-                            && wanted.stateKeys.allSatisfy(known.stateKeys.contains))
-            }
-        }
+        (isLazy || !other.isLazy) && other.slots.allSatisfy { matches($0.type, $0.key) }
+    }
+
+    /// Returns whether the pair is required, either literally or through a wildcard.
+    private func matches(_ type: String, _ stateKey: String) -> Bool {
+        slots.contains(StateSlot(type, stateKey)) || slots.contains(StateSlot(type, Self.any))
+            || slots.contains(StateSlot(Self.any, stateKey))
+            || slots.contains(StateSlot(Self.any, Self.any))
     }
 
     /// The same for whoever wants the same.

@@ -12,10 +12,11 @@ package struct SlidingWishes: Hashable, Sendable {
             self.timelineLimit = timelineLimit
         }
 
-        package func union(_ other: Detail) -> Detail {
-            Detail(
-                required: required.union(other.required),
-                timelineLimit: max(timelineLimit, other.timelineLimit)
+        /// Creates the detail that satisfies all of `details`.
+        package init(unionOf details: [Detail]) {
+            self.init(
+                required: RequiredState(unionOf: details.map(\.required)),
+                timelineLimit: details.map(\.timelineLimit).max() ?? 0
             )
         }
     }
@@ -59,6 +60,8 @@ package struct SlidingWishes: Hashable, Sendable {
     package static let listsMax = 64
     static let rangesMax = 64
     static let subscriptionsMax = 1_000
+    /// The maximum size of every string in a request: IDs, names, types and tokens.
+    package static let stringBytesMax = 255
     static let placeEnd = 1 << 20
 
     package init() {}
@@ -67,9 +70,7 @@ package struct SlidingWishes: Hashable, Sendable {
 extension SlidingWishes {
     package init(parsing view: JSONView) throws(MatrixError) {
         connection = try view.text("conn_id") ?? ""
-        guard connection.utf8.count <= 255 else {
-            throw .invalidParam("conn_id has at most 255 bytes")
-        }
+        try checkSize(of: connection, in: "conn_id")
         let tooMany = MatrixError.tooLarge(
             "There are at most \(Self.listsMax) lists and \(Self.subscriptionsMax) subscriptions"
         )
@@ -83,6 +84,7 @@ extension SlidingWishes {
         if let wanted = try view.object("room_subscriptions") {
             for member in wanted.members {
                 guard subscriptions.count < Self.subscriptionsMax else { throw tooMany }
+                try checkSize(of: member.key, in: "room_subscriptions")
                 let detail = try Detail(parsing: member.value, &states)
                 subscriptions.append(Subscription(roomID: member.key, detail: detail))
             }
@@ -90,12 +92,22 @@ extension SlidingWishes {
         guard let extensions = try view.object("extensions") else { return }
         if let wish = try extensions.enabled("to_device") {
             let limit = try wish.integer("limit") ?? .max
-            toDevice = ToDevice(since: try wish.text("since"), limit: Int(max(limit, 1)))
+            let since = try wish.text("since")
+            try checkSize(of: since, in: "since")
+            toDevice = ToDevice(since: since, limit: Int(max(limit, 1)))
         }
         wantsKeys = try extensions.enabled("e2ee") != nil
         accountData = try extensions.enabled("account_data").map(Scope.init(parsing:))
         receipts = try extensions.enabled("receipts").map(Scope.init(parsing:))
         typing = try extensions.enabled("typing").map(Scope.init(parsing:))
+    }
+}
+
+private func checkSize(of text: String?, in field: StaticString) throws(MatrixError) {
+    guard text?.utf8.count ?? 0 <= SlidingWishes.stringBytesMax else {
+        throw .invalidParam(
+            "A string in \(field) is longer than \(SlidingWishes.stringBytesMax) bytes"
+        )
     }
 }
 
@@ -170,6 +182,7 @@ extension SlidingWishes.Scope {
             guard let names = try view.wishes(name), !names.contains(RequiredState.any) else {
                 return nil
             }
+            for text in names { try checkSize(of: text, in: name) }
             return Set(names)
         }
         lists = try names("lists")
@@ -206,19 +219,31 @@ package struct RoomListFilter: Hashable, Sendable {
         isDirect = try view.flag("is_dm")
         isEncrypted = try view.flag("is_encrypted")
         isInvite = try view.flag("is_invite")
-        func types(_ name: StaticString) throws(MatrixError) -> Set<String?>? {
-            guard let list = try view.list(name), !list.isEmpty else { return nil }
-            guard list.count <= EventFilter.entriesMax,
-                list.allSatisfy({ $0.isNull || $0.string != nil })
-            else { throw .badJSON("\(name) must hold room types or null") }
-            return Set(list.map(\.string))
-        }
-        self.types = try types("room_types")
-        notTypes = try types("not_room_types") ?? []
+        types = try view.roomTypes("room_types").flatMap { $0.isEmpty ? nil : $0 }
+        notTypes = try view.roomTypes("not_room_types") ?? []
     }
 
     package func permits(type: String?) -> Bool {
+        // A room's type is not bounded and is costly to hash. No filter can contain a longer one.
+        guard type?.utf8.count ?? 0 <= SlidingWishes.stringBytesMax else { return types == nil }
         if notTypes.contains(type) { return false }
         return types?.contains(type) ?? true
+    }
+}
+
+extension JSONView {
+    /// Parses a bounded list of room types. A nil element stands for rooms without a type.
+    package func roomTypes(_ name: StaticString) throws(MatrixError) -> Set<String?>? {
+        guard let list = try list(name) else { return nil }
+        guard list.count <= EventFilter.entriesMax,
+            list.allSatisfy({ $0.isNull || $0.string != nil })
+        else {
+            throw .badJSON(
+                "\(name) must contain at most \(EventFilter.entriesMax) strings or nulls"
+            )
+        }
+        let types = list.map(\.string)
+        for type in types { try checkSize(of: type, in: name) }
+        return Set(types)
     }
 }

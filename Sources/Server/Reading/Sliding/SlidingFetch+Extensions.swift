@@ -20,7 +20,9 @@ final class DirectRooms {
         if let rooms { return rooms.contains(roomID) }
         let content = try view.accountData(user, "", "m.direct")
         let root = content.flatMap { try? JSONDocument(parsing: $0).root }
-        let rooms = Set(root?.members.flatMap { $0.value.elements.compactMap(\.string) } ?? [])
+        let listed = root?.members.flatMap { $0.value.elements.compactMap(\.string) } ?? []
+        // A longer string is not a room ID, and is costly to hash.
+        let rooms = Set(listed.filter { $0.utf8.count <= 255 })
         self.rooms = rooms
         return rooms.contains(roomID)
     }
@@ -54,27 +56,28 @@ extension SlidingFetch {
         }
         if wishes.receipts != nil { extensions.receipts = draft.receipts }
         if let scope = wishes.typing {
-            extensions.typing = typing.rooms.filter { room in
-                isTold(room.roomID, rooms, draft, scope)
-            }.map { ($0.roomID, typingEvent($0.userIDs)) }
+            let included = roomsInScope(typing.rooms.map(\.roomID), rooms, draft, scope)
+            extensions.typing = typing.rooms.filter { included.contains($0.roomID) }
+                .map { ($0.roomID, typingEvent($0.userIDs)) }
         }
         return extensions
     }
 
-    private func isTold(
-        _ roomID: String,
+    /// Returns those of `roomIDs` that the client knows and that `scope` includes.
+    private func roomsInScope(
+        _ roomIDs: [String],
         _ rooms: ToldRooms,
         _ draft: Draft,
         _ scope: SlidingWishes.Scope
-    ) -> Bool {
-        guard rooms[roomID] != nil else { return false }
-        if scope.isEverything { return true }
-        return base.account.standings.indices.contains { number in
-            let standing = base.account.standings[number]
-            return standing.roomID == roomID
+    ) -> Set<String> {
+        let candidates = Set(roomIDs.filter { rooms[$0] != nil })
+        if scope.isEverything || candidates.isEmpty { return candidates }
+        let included = base.account.standings.enumerated().filter { number, standing in
+            candidates.contains(standing.roomID)
                 && (draft.choice.common == nil || standing.membership == .join)
                 && draft.choice[number].map { isWanted(standing, $0, scope) } == true
         }
+        return Set(included.map(\.element.roomID))
     }
 
     private func accountData(
@@ -90,8 +93,9 @@ extension SlidingFetch {
                 draft.items.byRoom[roomID] = try base.roomData(of: roomID)
             }
         }
+        let included = roomsInScope(Array(draft.items.byRoom.keys), rooms, draft, scope)
         data.rooms = draft.items.byRoom.sorted { $0.key < $1.key }
-            .filter { !$0.value.isEmpty && isTold($0.key, rooms, draft, scope) }
+            .filter { !$0.value.isEmpty && included.contains($0.key) }
             .map { ($0.key, $0.value) }
         return data
     }

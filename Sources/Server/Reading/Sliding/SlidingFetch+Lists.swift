@@ -27,14 +27,14 @@ extension SlidingFetch {
     /// of those where nothing happened. Nil where they have to be gone through one by one.
     func chooseAll(_ plan: SyncPlan) -> Choice? {
         guard let known, let way = known.rooms.others, known.rooms.areAlike,
-            wishes.subscriptions.isEmpty, let first = wishes.lists.first,
+            wishes.subscriptions.isEmpty, !wishes.lists.isEmpty,
             wishes.lists.allSatisfy({ $0.filter == RoomListFilter() }),
             let count = countKnown(since: known.stream, plan),
             wishes.lists.allSatisfy({
                 $0.ranges.contains { $0.lowerBound == 0 && $0.upperBound >= count - 1 }
             })
         else { return nil }
-        let detail = wishes.lists.dropFirst().reduce(first.detail) { $0.union($1.detail) }
+        let detail = SlidingWishes.Detail(unionOf: wishes.lists.map(\.detail))
         let manner = view.service.opened.manners.manner(for: detail)
         guard manner.way == way else { return nil }
         let lists = wishes.lists.indices.reduce(UInt64(0)) { $0 | 1 << UInt64($1) }
@@ -79,23 +79,8 @@ extension SlidingFetch {
     func choose(among present: [Present], holding held: Set<PartitionID>) throws -> Choice {
         var choice = Choice(wishes: Array(repeating: nil, count: base.account.standings.count))
         guard !wishes.lists.isEmpty || !wishes.subscriptions.isEmpty else { return choice }
-        let manners = view.service.opened.manners
-        // Of two that many rooms share.
-        var union: (parts: [ObjectIdentifier], whole: SlidingManner)?
-        func want(_ number: Int, _ manner: SlidingManner, list: Int?) {
-            var wish =
-                choice.wishes[number] ?? Choice.Wish(manner: manner, lists: 0, isSubscribed: false)
-            if wish.manner !== manner {
-                let parts = [ObjectIdentifier(wish.manner), ObjectIdentifier(manner)]
-                let whole =
-                    union?.parts == parts
-                    ? union?.whole : manners.manner(for: wish.manner.detail.union(manner.detail))
-                union = whole.map { (parts, $0) }
-                wish.manner = whole ?? manner
-            }
-            if let list { wish.lists |= 1 << UInt64(list) } else { wish.isSubscribed = true }
-            choice.wishes[number] = wish
-        }
+        // For each room, one bit per list that contains it.
+        var listMasks = [UInt64](repeating: 0, count: choice.wishes.count)
         let cards = RoomCards.Look(
             view,
             base.listening,
@@ -122,21 +107,23 @@ extension SlidingFetch {
                     rooms = sorted
                 }
             }
-            let manner = manners.manner(for: list.detail)
             for (place, room) in rooms.enumerated() where list.holds(place) {
-                want(room.standing, manner, list: number)
+                listMasks[room.standing] |= 1 << UInt64(number)
             }
         }
-        if !wishes.subscriptions.isEmpty {
-            let numbers = Dictionary(
-                uniqueKeysWithValues: present.map {
-                    (base.account.standings[$0.standing].roomID, $0.standing)
-                }
-            )
-            for each in wishes.subscriptions {
-                if let number = numbers[each.roomID] {
-                    want(number, manners.manner(for: each.detail), list: nil)
-                }
+        let manners = view.service.opened.manners
+        var merger = ListMerger(wishes.lists, manners)
+        let subscriptions = Dictionary(grouping: wishes.subscriptions, by: \.roomID)
+        for room in present {
+            let mask = listMasks[room.standing]
+            var manner = mask == 0 ? nil : merger.manner(ofLists: mask)
+            let subscribed = subscriptions[base.account.standings[room.standing].roomID]
+            if let subscribed {
+                let details = subscribed.map(\.detail) + (manner.map { [$0.detail] } ?? [])
+                manner = manners.manner(for: SlidingWishes.Detail(unionOf: details))
+            }
+            choice.wishes[room.standing] = manner.map {
+                Choice.Wish(manner: $0, lists: mask, isSubscribed: subscribed != nil)
             }
         }
         try drop(&choice, among: present, order, cards)
@@ -189,5 +176,37 @@ extension SlidingFetch {
         for room in try order ?? sorted(present, cards) where choice.wishes[room.standing] != nil {
             if left > 0 { left -= 1 } else { choice.wishes[room.standing] = nil }
         }
+    }
+}
+
+/// A cache for one request that merges the details of each combination of lists only once.
+private struct ListMerger {
+    private let details: [SlidingWishes.Detail]
+    private let manners: SlidingManners
+    /// For each list, the index of the first list with the same `required_state`. The size limit of
+    /// a request counts equal states once, so a merge must also read them only once.
+    private let firstWithState: [Int]
+    private var merged: [UInt64: SlidingManner] = [:]
+
+    init(_ lists: [SlidingWishes.List], _ manners: SlidingManners) {
+        details = lists.map(\.detail)
+        self.manners = manners
+        let states = lists.map(\.detail.required)
+        let indexes = Dictionary(zip(states, states.indices)) { first, _ in first }
+        firstWithState = states.indices.map { indexes[states[$0]] ?? $0 }
+    }
+
+    /// - Parameter mask: One bit per list.
+    mutating func manner(ofLists mask: UInt64) -> SlidingManner {
+        if let known = merged[mask] { return known }
+        let lists = details.indices.filter { mask & (1 << UInt64($0)) != 0 }
+        let states = Set(lists.map { firstWithState[$0] }).map { details[$0].required }
+        let detail = SlidingWishes.Detail(
+            required: RequiredState(unionOf: states),
+            timelineLimit: lists.map { details[$0].timelineLimit }.max() ?? 0
+        )
+        let manner = manners.manner(for: detail)
+        merged[mask] = manner
+        return manner
     }
 }

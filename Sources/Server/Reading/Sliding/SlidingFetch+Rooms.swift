@@ -301,8 +301,10 @@ extension SlidingFetch {
 
     /// With all that is wanted of any room.
     private func mannerOfDepartures() -> SlidingManner {
-        let details = Set(wishes.lists.map(\.detail) + wishes.subscriptions.map(\.detail))
+        let details = wishes.lists.map(\.detail) + wishes.subscriptions.map(\.detail)
         let least = SlidingWishes.Detail(required: .ownMember, timelineLimit: 1)
-        return view.service.opened.manners.manner(for: details.reduce(least) { $0.union($1) })
+        return view.service.opened.manners.manner(
+            for: SlidingWishes.Detail(unionOf: details + [least])
+        )
     }
 }

@@ -1,0 +1,44 @@
+import Sync
+import Testing
+
+@Suite("Required state")
+struct RequiredStateTests {
+    @Test("A pair matches literally, through a wildcard or through $ME")
+    func names() {
+        let state = RequiredState([("a", "1"), ("b", "*"), ("*", "2"), ("c", "$ME")])
+        for (type, key) in [("a", "1"), ("b", "9"), ("z", "2"), ("c", "@me:t")] {
+            #expect(state.names(type, key, by: "@me:t"))
+        }
+        for (type, key) in [("a", "9"), ("a", "*"), ("*", "1"), ("c", "@you:t"), ("a", "@me:t")] {
+            #expect(!state.names(type, key, by: "@me:t"))
+        }
+        #expect(RequiredState([("*", "*")]).names("z", "9", by: "@me:t"))
+    }
+
+    @Test("A state covers another only if it includes every pair and lazy loading")
+    func covers() {
+        let state = RequiredState([("a", "1"), ("a", "3"), ("b", "*"), ("*", "2")])
+        #expect(state.covers(RequiredState([("a", "3"), ("b", "9"), ("z", "2")])))
+        #expect(state.covers(state) && state.covers(.nothing))
+        for pair in [("a", "*"), ("a", "9"), ("*", "1"), ("m.room.member", "$LAZY")] {
+            #expect(!state.covers(RequiredState([pair])))
+        }
+    }
+
+    @Test("A union is sorted, and a wildcard replaces the other keys of its type")
+    func union() {
+        let union = RequiredState(unionOf: [
+            RequiredState([("b", "1"), ("a", "2")]),
+            RequiredState([("b", "*"), ("m.room.member", "$LAZY")]),
+            RequiredState([("a", "1"), ("a", "2")]),
+        ])
+        #expect(union.entries.map(\.type) == ["a", "b"])
+        #expect(union.entries.map(\.stateKeys) == [["1", "2"], []])
+        #expect(union == RequiredState([("a", "1"), ("a", "2"), ("b", "*"), ("*", "$LAZY")]))
+    }
+
+    @Test("Canonically equivalent state keys are different keys, as they are in room state")
+    func bytes() {
+        #expect(!RequiredState([("a", "\u{E9}")]).names("a", "e\u{301}", by: "@me:t"))
+    }
+}
