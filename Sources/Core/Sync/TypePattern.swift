@@ -3,7 +3,7 @@
 package struct TypePattern: Hashable, Sendable {
     /// What a type begins and ends with, and what it holds in between, in this order.
     private let first: [UInt8]
-    /// Each part with a `*` behind it, in one piece: there may be hundreds.
+    /// Each part with `partEnd` behind it, in one piece: there may be hundreds.
     private let inner: [UInt8]
     private let last: [UInt8]
     /// Nil where the text has a `*`.
@@ -11,6 +11,9 @@ package struct TypePattern: Hashable, Sendable {
 
     /// For each beginning of an inner part, the length of its longest border (Knuth, Morris and Pratt).
     private let borders: [Int]
+
+    /// Terminates an inner part. UTF-8 never contains this byte.
+    private static let partEnd: UInt8 = 0xFF
 
     private static func borderLengths(of text: [UInt8]) -> [Int] {
         var borders = [Int](repeating: 0, count: text.count)
@@ -28,13 +31,23 @@ package struct TypePattern: Hashable, Sendable {
             separator: UInt8(ascii: "*"),
             omittingEmptySubsequences: false
         ).map(Array.init)
+        self.init(parts: parts)
+    }
+
+    /// Creates a pattern for a substring search. A `*` in `text` matches only itself.
+    package init(containing text: String) {
+        self.init(parts: [[], Array(text.utf8), []])
+    }
+
+    /// - Parameter parts: The literal parts between the wildcards.
+    private init(parts: [[UInt8]]) {
         exact = parts.count == 1 ? parts[0] : nil
         first = parts[0]
         last = parts[parts.count - 1]
         var inner: [UInt8] = []
         var borders: [Int] = []
         for part in parts.dropFirst().dropLast() where !part.isEmpty {
-            let closed: [UInt8] = part + [UInt8(ascii: "*")]
+            let closed: [UInt8] = part + [Self.partEnd]
             inner += closed
             borders += Self.borderLengths(of: closed)
         }
@@ -62,7 +75,7 @@ package struct TypePattern: Hashable, Sendable {
             let byte = type[index]
             while length > 0, byte != inner[start + length] { length = borders[start + length - 1] }
             if byte == inner[start + length] { length += 1 }
-            if inner[start + length] == UInt8(ascii: "*") {
+            if inner[start + length] == Self.partEnd {
                 start += length + 1
                 length = 0
             }

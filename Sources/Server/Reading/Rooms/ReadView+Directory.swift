@@ -15,13 +15,13 @@ package struct PublicRoomsRequest: Sendable {
     /// Words to look for in name, topic and canonical alias.
     package var searchTerm: String?
     /// Room types wanted; nil among them means rooms without a type.
-    package var roomTypes: [String?]?
+    package var roomTypes: Set<String?>?
 
     package init(
         limit: Int? = nil,
         since: String? = nil,
         searchTerm: String? = nil,
-        roomTypes: [String?]? = nil
+        roomTypes: Set<String?>? = nil
     ) {
         self.limit = limit
         self.since = since
@@ -39,15 +39,7 @@ package struct PublicRoomsRequest: Sendable {
         since = try body.text("since")
         guard let filter = try body.object("filter") else { return }
         searchTerm = try filter.text("generic_search_term")
-        guard let types = try filter.list("room_types") else { return }
-        var wanted: [String?] = []
-        for type in types {
-            guard type.isNull || type.string != nil else {
-                throw .badJSON("room_types must hold strings and null")
-            }
-            wanted.append(type.string)
-        }
-        roomTypes = wanted
+        roomTypes = try filter.roomTypes("room_types")
     }
 }
 
@@ -75,16 +67,14 @@ struct PublicRoom: Sendable {
     var isWorldReadable = false
     var guestsMayJoin = false
 
-    /// Of each text a search looks at so many characters: it takes their number times the term's length.
+    /// Of each text a search looks at so many characters.
     private static let searchedMax = 1_024
 
-    func matches(_ term: String) -> Bool {
-        let wanted = Array(term.utf8)
-        return [name, topic, alias].contains { text in
+    func matches(_ pattern: TypePattern) -> Bool {
+        [name, topic, alias].contains { text in
             guard let text else { return false }
             let start = String(text.unicodeScalars.prefix(Self.searchedMax))
-            let bytes = Array(start.lowercased().utf8)
-            return bytes.indices.contains { bytes[$0...].starts(with: wanted) }
+            return pattern.matches(start.lowercased())
         }
     }
 
@@ -157,11 +147,13 @@ extension ReadView {
             var listed = try listedRooms()
             if request.searchTerm?.isEmpty == false || request.roomTypes != nil {
                 let term = searchTerm(request.searchTerm ?? "")
+                let pattern = TypePattern(containing: term)
+                var filter = RoomListFilter()
+                filter.types = request.roomTypes
                 listed = try listed.compactMap { entry in
                     let room = try details(entry)
-                    if !term.isEmpty, !room.matches(term) { return nil }
-                    if let types = request.roomTypes, !types.contains(room.roomType) { return nil }
-                    return room
+                    if !term.isEmpty, !room.matches(pattern) { return nil }
+                    return filter.permits(type: room.roomType) ? room : nil
                 }
             }
             let page = try listed.dropFirst(offset).prefix(limit).map {
