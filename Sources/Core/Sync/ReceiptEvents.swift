@@ -30,24 +30,31 @@ package struct ReceiptText: Hashable, Sendable {
 /// same event, for different threads; the form has no room for both, so the second goes into a
 /// further event.
 package func receiptEvents(_ receipts: [ReceiptText]) -> [[UInt8]] {
-    var remaining = receipts.sorted {
+    let sorted = receipts.sorted {
         ($0.eventID, $0.type, $0.userID, $0.thread) < ($1.eventID, $1.type, $1.userID, $1.thread)
     }
-    var events: [[UInt8]] = []
-    while !remaining.isEmpty {
-        var later: [ReceiptText] = []
-        var writer = JSONWriter(reserving: remaining.count * 96 + 48)
+    // The n-th receipt with the same event, type and user goes into the n-th group.
+    var groups: [[ReceiptText]] = []
+    var group = 0
+    var previous: ReceiptText?
+    for receipt in sorted {
+        let isRepeat =
+            previous?.eventID == receipt.eventID && previous?.type == receipt.type
+            && previous?.userID == receipt.userID
+        group = isRepeat ? group + 1 : 0
+        if group == groups.count { groups.append([]) }
+        groups[group].append(receipt)
+        previous = receipt
+    }
+    return groups.map { receipts in
+        var writer = JSONWriter(reserving: receipts.count * 96 + 48)
         writer.beginObject()
         writer.key("content")
         writer.beginObject()
         var last: ReceiptText?
-        for receipt in remaining {
+        for receipt in receipts {
             let isSameEvent = last?.eventID == receipt.eventID
             let isSameType = isSameEvent && last?.type == receipt.type
-            if isSameType, last?.userID == receipt.userID {
-                later.append(receipt)
-                continue
-            }
             if last != nil, !isSameType { writer.endObject() }
             if last != nil, !isSameEvent { writer.endObject() }
             if !isSameEvent {
@@ -72,10 +79,8 @@ package func receiptEvents(_ receipts: [ReceiptText]) -> [[UInt8]] {
         writer.endObject()
         writer.member("type", "m.receipt")
         writer.endObject()
-        events.append(writer.finish())
-        remaining = later
+        return writer.finish()
     }
-    return events
 }
 
 /// `m.typing` with everybody who is typing now.

@@ -35,19 +35,13 @@ extension SectionBuilder {
             var wanted = distinctSenders(page.events)
             // Whom a timeline's member events are about is not read from there.
             if isWhole, tellsStateAfter {
-                for event in page.events where event.type == "m.room.member" {
-                    if let member = event.stateKey, !wanted.contains(member) {
-                        wanted.append(member)
-                    }
-                }
+                wanted += page.events.filter { $0.type == "m.room.member" }.compactMap(\.stateKey)
             }
-            if isWhole, !wanted.contains(user) { wanted.append(user) }
+            if isWhole { wanted.append(user) }
             // A sliding sync names them with their pictures.
-            if request.filter.required == nil {
-                for hero in section.summary?.heroes ?? [] where !wanted.contains(hero) {
-                    wanted.append(hero)
-                }
-            }
+            if request.filter.required == nil { wanted += section.summary?.heroes ?? [] }
+            var seen: Set<String> = []
+            wanted = wanted.filter { seen.insert($0).inserted }
             try addMembers(wanted, to: &states, before: stateStart)
         }
         // What was in the gap says what it replaced; a whole state has no before.
