@@ -350,7 +350,8 @@ package final class PushService: @unchecked Sendable {
             }
             return
         }
-        let rejected = (try? JSONValue(parsing: answer.body))?["rejected"]?.elements ?? []
+        let body = try? JSONValue(parsing: answer.body, limits: JSONLimits())
+        let rejected = body?["rejected"]?.elements ?? []
         if rejected.contains(.string(wish.pushKey)) {
             let removal = SetPusher(userID: user, deviceID: "", id: id, content: [])
             Task { [self] in
