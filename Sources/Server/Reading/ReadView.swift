@@ -11,6 +11,8 @@ import Projections
 package struct ReadView: Sendable {
     let service: ReadService
     let store: StoreView
+    /// Limits the unread counts of a request that covers all of one user's rooms.
+    var unreadPool: UnreadBudget.Pool?
 
     var settings: ReadSettings { service.settings }
     var opener: EventOpener { service.renderer.opener }

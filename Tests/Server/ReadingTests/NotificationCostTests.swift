@@ -67,6 +67,38 @@ struct NotificationCostTests {
         #expect((50..<120).contains(try unreadCount()))
     }
 
+    @Test("Large events use up the budget of an unread count under the default rules")
+    func largeEvents() throws {
+        for _ in 0..<200 { world.send(room, alice, String(repeating: "a", count: 60_000)) }
+        #expect((100..<200).contains(try unreadCount()))
+    }
+
+    @Test("All rooms of a sync share one budget, and the next sync completes the counts")
+    func sharedBudget() throws {
+        let rooms = (0..<8).map { "!s\($0):t" }
+        let pattern = String(repeating: "é", count: 85)
+        let condition = #"{"kind":"event_match","key":"content.other","pattern":"*\#(pattern)"}"#
+        setRules(
+            "override",
+            (0..<400).map {
+                #"{"rule_id":"r\#($0)","enabled":true,"actions":[],"conditions":[\#(condition)]}"#
+            }
+        )
+        for room in rooms {
+            world.room(room, by: alice)
+            world.member(room, bob, "join")
+            for _ in 0..<15 { world.send(room, alice, String(repeating: "a", count: 1_000)) }
+        }
+        func completeCounts() throws -> Int {
+            let response = try world.sync(world.user(bob))
+            return rooms.count {
+                response.joined($0)?.at("unread_notifications", "notification_count")?.integer == 15
+            }
+        }
+        #expect(try (4..<8).contains(completeCounts()))
+        #expect(try completeCounts() == 8)
+    }
+
     @Test("A user who has muted 500 rooms still gets a count of 5,000 unread events")
     func ordinaryRules() throws {
         setRules("room", (0..<500).map { #"{"rule_id":"!m\#($0):t","enabled":true,"actions":[]}"# })

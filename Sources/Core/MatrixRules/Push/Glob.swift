@@ -82,6 +82,9 @@ package struct Glob: Sendable {
         self.others = others
     }
 
+    /// The worst-case cost of matching one byte, relative to a short ASCII pattern.
+    var costFactor: Int { words > 1 ? 8 : others.isEmpty ? 1 : 4 }
+
     /// Whether the pattern covers the whole text.
     package func matches(_ text: String) -> Bool {
         var text = text

@@ -108,6 +108,18 @@ enum PushCondition: Sendable {
         }
     }
 
+    /// The worst-case cost of reading one byte, relative to matching a short ASCII pattern.
+    var costFactor: Int {
+        switch self {
+        case .matches(_, let glob), .bodyMatches(let glob): glob.costFactor
+        // These conditions allocate for each array element, or match a name of any length.
+        case .contains, .containsDisplayName: 8
+        // The comparison converts up to twelve times the pattern's length to lower case.
+        case .equals(_, let lowercased): lowercased.utf8.count > 32 ? 8 : 1
+        default: 1
+        }
+    }
+
     /// The work of one evaluation apart from reading the event, in equivalent bytes read.
     var fixedWork: Int {
         if case .senderMayNotify(let key) = self { return 32 + key.utf8.count }

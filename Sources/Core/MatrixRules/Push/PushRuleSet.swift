@@ -108,10 +108,10 @@ package struct PushRuleSet: Sendable {
     /// Enabled rules that could match, most important first.
     private let rules: [Rule]
 
-    /// The number of conditions that may read all of an event's content.
-    private let contentConditionCount: Int
-    /// The number of conditions that read a field outside the content, such as the type.
-    private let fieldConditionCount: Int
+    /// The sum of the cost factors of the conditions that may read all of an event's content.
+    private let contentWorkPerByte: Int
+    /// The same for the conditions that read a field outside the content, such as the type.
+    private let fieldWorkPerByte: Int
     /// The work of all conditions that does not depend on the event.
     private let fixedWork: Int
 
@@ -141,8 +141,10 @@ package struct PushRuleSet: Sendable {
         let conditions = compiled.flatMap { rule in
             rule.conditions + (rule.type.map { [PushCondition.equals(.type, $0)] } ?? [])
         }
-        contentConditionCount = conditions.count { $0.readsContent }
-        fieldConditionCount = conditions.count { $0.readsText && !$0.readsContent }
+        contentWorkPerByte = conditions.filter(\.readsContent).reduce(0) { $0 + $1.costFactor }
+        fieldWorkPerByte = conditions.filter { $0.readsText && !$0.readsContent }.reduce(0) {
+            $0 + $1.costFactor
+        }
         fixedWork = conditions.reduce(0) { $0 + $1.fixedWork }
         // What comes first settles it: a rule that may notify, or one that takes all member events and does not.
         let decisive = compiled.first { $0.mayNotifyOfMembers || $0.silencesMembers }
@@ -170,8 +172,8 @@ package struct PushRuleSet: Sendable {
     ///
     /// Callers that evaluate many events subtract the result from a budget.
     package func work(for event: PushEvent) -> Int {
-        fixedWork + contentConditionCount * event.contentBytes
-            + fieldConditionCount * event.longestFieldBytes
+        fixedWork + contentWorkPerByte * event.contentBytes
+            + fieldWorkPerByte * event.longestFieldBytes
     }
 
     /// What the event does to the recipient. Nobody is notified of their own events.

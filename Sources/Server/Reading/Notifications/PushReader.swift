@@ -241,7 +241,8 @@ extension ReadView {
             try unread.room(rows, head),
             lastReceipt: head.lastReceipt,
             member: own.position.raw,
-            end: end(of: rows)
+            end: end(of: rows),
+            pool: unreadPool
         )
     }
 

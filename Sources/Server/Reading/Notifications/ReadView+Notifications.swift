@@ -25,8 +25,10 @@ extension ReadView {
             guard let reader = try pushReader(requester.userID) else {
                 throw MatrixError.unknownToken()
             }
+            var view = self
+            view.unreadPool = UnreadBudget.Pool()
             var sources = try rooms(of: requester.userID).compactMap {
-                try NoticeSource($0, reader, before: end, self)
+                try NoticeSource($0, reader, before: end, view)
             }
             var rowsLeft = settings.pageRowsMax
             var workLeft = Self.noticeWorkMax
@@ -181,7 +183,7 @@ private struct NoticeSource {
     /// Returns the next event if it notified the user, and subtracts its cost from `workLeft`.
     mutating func take(charging workLeft: inout Int) throws -> (RenderedEvent, PushOutcome)? {
         guard let event else { return nil }
-        workLeft -= event.content.count
+        workLeft -= event.content.count + UnreadBudget.parsingWork(bytes: event.content.count)
         try goOn(below: StreamPosition(event.position))
         guard event.sender != reader.userID, event.redactedBy == nil, access.permits(event),
             !reader.wishes.ignored.contains(event.sender),

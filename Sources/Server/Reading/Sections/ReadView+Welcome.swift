@@ -109,7 +109,8 @@ extension ReadView {
             welcome.judged,
             head,
             access.memberships,
-            end: .after(request.window.until)
+            end: .after(request.window.until),
+            pool: unreadPool
         )
         return section
     }

@@ -96,7 +96,8 @@ extension ReadView {
             lastReceipt: head.lastReceipt,
             member: own?.position.raw ?? 0,
             end: upper,
-            tail: builder.tail
+            tail: builder.tail,
+            pool: unreadPool
         )
         builder.tail?.follow(user, since: own?.position.raw ?? 0, room)
         return section

@@ -299,7 +299,8 @@ extension ReadService {
         while true {
             let doubt = Doubt(currency, since: sync.began)
             let listening = try listen(sync, isGlance: isGlance)
-            let view = isGlance ? glance() : view()
+            var view = isGlance ? glance() : view()
+            view.unreadPool = UnreadBudget.Pool()
             // Their rooms are not told as left: they are told again once they are back.
             let withheld = view.store.withheld
             held.formUnion(withheld)

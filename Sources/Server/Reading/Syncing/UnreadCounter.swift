@@ -113,6 +113,7 @@ final class UnreadCounter: Sendable {
     ///   - end: events below this position count.
     ///   - lastReceipt: when any receipt of the room changed last.
     ///   - tail: where the newest events are known.
+    ///   - pool: The work that remains for the whole request, if the request has a limit.
     func count(
         for userID: String,
         _ wishes: AccountCache.Wishes,
@@ -121,14 +122,15 @@ final class UnreadCounter: Sendable {
         lastReceipt: LogIndex,
         member: UInt64,
         end: StreamPosition,
-        tail: RoomTail.View? = nil
+        tail: RoomTail.View? = nil,
+        pool: UnreadBudget.Pool?
     ) throws -> UnreadCounts {
         let key = Key(userID: userID, roomID: rows.roomID)
         let known = entries.withLock(of: key) { $0.find(key) }
         let receipts =
             try known?.lastReceipt == lastReceipt
             ? known?.receipts ?? receipts(of: userID, in: rows) : receipts(of: userID, in: rows)
-        let budget = UnreadScan.Budget()
+        let budget = UnreadBudget(drawingOn: pool)
         func scan(
             _ read: ReadPositions,
             after counted: UnreadScan.Counted? = nil,
@@ -172,7 +174,7 @@ final class UnreadCounter: Sendable {
                 }
                 entry.counted.add(found.pieces)
                 entry.end = end
-                keep(entry, key)
+                if !budget.wasCutShort { keep(entry, key) }
                 return entry.counted.counts
             }
         }
@@ -193,7 +195,7 @@ final class UnreadCounter: Sendable {
             end: end,
             counted: pieces
         )
-        keep(entry, key)
+        if !budget.wasCutShort { keep(entry, key) }
         return pieces.counts
     }
 
@@ -206,7 +208,8 @@ final class UnreadCounter: Sendable {
         _ room: Room,
         _ head: RoomHeadRow,
         _ memberships: [VisibilityTimeline.Change<Membership>],
-        end: StreamPosition
+        end: StreamPosition,
+        pool: UnreadBudget.Pool?
     ) throws -> UnreadCounts {
         let member = memberships.last?.position ?? 0
         let key = Key(userID: userID, roomID: rows.roomID)
@@ -218,7 +221,8 @@ final class UnreadCounter: Sendable {
                 room,
                 lastReceipt: head.lastReceipt,
                 member: member,
-                end: end
+                end: end,
+                pool: pool
             )
         }
         guard wishes.areDefaults, wishes.ignored.isEmpty,
@@ -230,7 +234,7 @@ final class UnreadCounter: Sendable {
         let lastJoin = Self.lastJoin(memberships)
         var read = receipts
         read.everything = Swift.max(receipts.everything, lastJoin)
-        let news = try usualNews(of: rows, room, head, from: StreamPosition(read.floor).next)
+        let news = try usualNews(of: rows, room, head, from: StreamPosition(read.floor).next, pool)
         guard let found = news.pieces(for: userID, having: read) else { return try countAlone() }
         var pieces = UnreadPieces()
         pieces.add(found)
@@ -253,7 +257,8 @@ final class UnreadCounter: Sendable {
         of rows: RoomRows,
         _ room: Room,
         _ head: RoomHeadRow,
-        from start: StreamPosition
+        from start: StreamPosition,
+        _ pool: UnreadBudget.Pool?
     ) throws -> UsualNews {
         let key = RoomKey(rows, head)
         let known = usual.withLock(of: key) { $0.find(key) }
@@ -266,7 +271,8 @@ final class UnreadCounter: Sendable {
             events,
             // Each may have read less than the one before.
             rowsMin: known.map { $0.rowCount * 2 } ?? 0,
-            rowsMax: rowsMax
+            rowsMax: rowsMax,
+            budget: UnreadBudget(drawingOn: pool)
         )
         usual.withLock(of: key) { $0.keep(made, key, cost: made.cost) }
         return made

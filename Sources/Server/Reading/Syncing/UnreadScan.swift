@@ -30,13 +30,6 @@ struct UnreadScan {
         let end: StreamPosition
     }
 
-    /// The push rule work (`PushRuleSet.work`) that remains for counting one room. All scans of one
-    /// count share it. When it is spent, older events are not counted.
-    final class Budget {
-        /// Initially about a tenth of a second.
-        fileprivate var workLeft = 64 << 20
-    }
-
     private let userID: String
     private let wishes: AccountCache.Wishes
     private let rows: RoomRows
@@ -45,7 +38,7 @@ struct UnreadScan {
     private let counted: Counted?
     private let threads: Set<String>?
     private var rowsLeft: Int
-    private let budget: Budget
+    private let budget: UnreadBudget
     private var found: Found
     private var recipient: PushRecipient?
 
@@ -64,7 +57,7 @@ struct UnreadScan {
         after counted: Counted?,
         in threads: Set<String>?,
         rowsMax: Int,
-        budget: Budget = Budget()
+        budget: UnreadBudget = UnreadBudget()
     ) {
         self.userID = userID
         self.wishes = wishes
@@ -155,9 +148,9 @@ struct UnreadScan {
         // What cannot be read notifies nobody, and keeps nobody from the rest.
         guard let judged else { return true }
         // The row limit alone bounds the work of the default rules.
-        if !wishes.areDefaults {
-            budget.workLeft -= wishes.rules.work(for: judged)
-            guard budget.workLeft >= 0 else { return false }
+        let ruleWork = wishes.areDefaults ? 0 : wishes.rules.work(for: judged)
+        guard budget.spend(ruleWork + UnreadBudget.parsingWork(bytes: event.content.count)) else {
+            return false
         }
         let outcome = wishes.rules.evaluate(judged, in: room, for: recipient)
         if outcome.notifies {

@@ -41,14 +41,15 @@ struct UsualNews: Sendable {
         _ room: PushRoom,
         _ parsed: PushEventCache,
         rowsMin: Int,
-        rowsMax: Int
+        rowsMax: Int,
+        budget: UnreadBudget
     ) throws {
         start = end
         var reachedStart = true
         try rows.timeline(from: .zero, to: end, reverse: true) { passing in
             if rowCount == rowsMax { reachesAll = true }
             let isEnough = passing.position < lower && rowCount >= rowsMin
-            guard !reachesAll, !isEnough, try take(passing, in: rows, room, parsed) else {
+            guard !reachesAll, !isEnough, try take(passing, in: rows, room, parsed, budget) else {
                 reachedStart = false
                 return false
             }
@@ -64,7 +65,8 @@ struct UsualNews: Sendable {
         _ passing: RoomRows.Passing,
         in rows: RoomRows,
         _ room: PushRoom,
-        _ parsed: PushEventCache
+        _ parsed: PushEventCache,
+        _ budget: UnreadBudget
     ) throws -> Bool {
         guard let glance = passing.glance, !glance.hasType("m.room.member"),
             let standing = glance.standing, !standing.isRedacted
@@ -73,7 +75,8 @@ struct UsualNews: Sendable {
         let judged = parsed.parsed(event, in: rows)
         let people = [event.sender] + (judged?.mentionedUsers ?? []).map(\.raw)
         guard events.count < Self.eventsMax, exceptions.count + people.count <= Self.eventsMax,
-            !people.contains(Self.nobody)
+            !people.contains(Self.nobody),
+            budget.spend(UnreadBudget.parsingWork(bytes: event.content.count))
         else {
             isFull = true
             return false
