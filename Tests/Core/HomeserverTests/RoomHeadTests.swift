@@ -94,9 +94,10 @@ struct RoomHeadTests {
         // Not a quiet room: every kind of event came to pass, and not every wish did.
         let kinds = [
             "m.room.message", "m.room.member", "m.room.power_levels", "m.room.join_rules",
-            "m.room.name", "m.room.third_party_invite", "m.room.redaction",
+            "m.room.name", "m.room.redaction",
         ]
         for kind in kinds { #expect(seen[kind, default: 0] > 0, "\(kind)") }
+        #expect(seen["m.room.third_party_invite"] == nil)
         #expect(refused > 30)
     }
 

@@ -53,6 +53,15 @@ extension Decider {
             }
         default: content = nil
         }
+        // The rules assume that a server verified a third-party invitation, and skip the checks of
+        // the sender's membership and power. This server issues none, so a client forged it.
+        guard draft.type != "m.room.third_party_invite",
+            draft.type != "m.room.member" || content?["third_party_invite"] == nil
+        else {
+            return .failure(
+                .rejected(.forbidden("This server does not support third-party invites"))
+            )
+        }
         let namesRoom = head.version.roomIDIsCreateHash && draft.type == "m.room.create"
         let authorizable = AuthorizableEvent(
             type: draft.type,

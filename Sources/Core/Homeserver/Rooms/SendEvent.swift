@@ -78,7 +78,7 @@ package struct SendEvent: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        guard var head = try decider.head(roomID, members: checkedMember.map { [$0] } ?? []) else {
+        guard var head = try decider.head(roomID, members: checkedMembers) else {
             let isJoin = draft.type == "m.room.member"
             return .rejected(
                 isJoin
@@ -111,19 +111,25 @@ package struct SendEvent: CommandPayload {
         case refused(MatrixError)
     }
 
-    /// Whose membership `check` asks for.
-    private var checkedMember: String? {
-        switch draft.type {
-        case "m.room.member": draft.stateKey
-        case "m.room.aliases": sender
-        default: nil
-        }
+    /// The users whose membership `check` reads.
+    private var checkedMembers: [String] {
+        guard draft.type == "m.room.member", let target = draft.stateKey else { return [sender] }
+        return [sender, target]
+    }
+
+    /// Whether the event changes the sender's own membership and nothing else.
+    private var changesOnlyOwnMembership: Bool {
+        draft.type == "m.room.member" && draft.stateKey?.sameBytes(as: sender) == true
+            && draft.redacts == nil && draft.relation == nil
     }
 
     private func check(
         _ head: RoomHead,
         in decider: inout Decider
     ) throws -> Check {
+        // The authorization rules have exceptions to this rule for events that servers generate.
+        guard head.membership(of: UserID(trusted: sender)) == .join || changesOnlyOwnMembership
+        else { return .refused(.forbidden("You are not joined to this room")) }
         if let target = draft.redacts {
             guard let event = try decider.placed(target, in: roomID) else {
                 return .refused(.notFound("The event to redact is not in this room"))
@@ -138,9 +144,16 @@ package struct SendEvent: CommandPayload {
                 return .refused(.forbidden("A room of this version needs its create event"))
             }
         }
-        // Up to room version 5 the rules let a whole server's users state aliases, whoever is in.
-        if draft.type == "m.room.aliases", head.membership(of: UserID(trusted: sender)) != .join {
-            return .refused(.forbidden("You are not joined to this room"))
+        // Up to room version 5, the rules accept this type from any user of the server in the state
+        // key, regardless of power level.
+        if draft.type == "m.room.aliases",
+            head.power?.permits(
+                UserID(trusted: sender),
+                sending: draft.type,
+                isState: draft.stateKey != nil
+            ) != true
+        {
+            return .refused(.forbidden("Your power level is too low to send m.room.aliases"))
         }
         guard draft.type == "m.room.member", let target = draft.stateKey else { return .allowed }
         let now = head.membership(of: UserID(trusted: target))

@@ -17,7 +17,7 @@ extension Endpoint {
         guard let known = try await call.latest(alias).alias(alias) else {
             throw MatrixError.notFound("There is no such alias")
         }
-        let isOwn = known.creator == call.user
+        let isOwn = try await call.mayDeleteAsCreator(known.creator, in: known.roomID)
         let isRoomsOwn = try await call.mayManageAliases(of: known.roomID)
         guard isOwn || isRoomsOwn else {
             throw MatrixError.forbidden("You may not delete this alias")
@@ -33,6 +33,16 @@ extension Endpoint {
 }
 
 extension Call {
+    /// Returns whether the caller created an alias and is still entitled to delete it.
+    ///
+    /// A former member could otherwise delete a room's alias and point it at another room. The
+    /// creator can still release the alias of a room that has no members left.
+    fileprivate func mayDeleteAsCreator(_ creator: String, in roomID: String) async throws -> Bool {
+        guard creator == user else { return false }
+        guard let room = try await latest(roomID).room(roomID) else { return true }
+        return try room.membership(of: user) == .join || room.firstJoined { _ in true } == nil
+    }
+
     fileprivate func mayManageAliases(of roomID: String) async throws -> Bool {
         guard let room = try await latest(roomID).room(roomID),
             try room.membership(of: user) == .join

@@ -69,7 +69,6 @@ struct DeepContentTests {
                 ("m.room.history_visibility", #""history_visibility":"shared""#),
                 ("m.room.name", #""name":"Deep""#),
                 ("m.room.canonical_alias", ""),
-                ("m.room.third_party_invite/token", #""public_key":"k""#),
                 ("m.room.server_acl", ""),
             ]
             for (path, members) in states {
