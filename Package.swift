@@ -92,7 +92,7 @@ let package = Package(
         // MARK: Core
         pure("Primitives", in: "Core"),
         pure("Raft", in: "Core", ["Primitives"]),
-        pure("MatrixModel", in: "Core", [crypto]),
+        pure("MatrixModel", in: "Core", ["Primitives", crypto]),
         pure("MatrixRules", in: "Core", ["MatrixModel"]),
         pure(
             "Homeserver",
@@ -161,7 +161,7 @@ let package = Package(
 
         // MARK: Server
         effectful("Configuration", in: "Server", [yams]),
-        effectful("AdminProtocol", in: "Server"),
+        effectful("AdminProtocol", in: "Server", ["Primitives"]),
         effectful(
             "AuditTrail",
             in: "Server",
@@ -181,7 +181,7 @@ let package = Package(
             path: "Sources/Server/CQRCode",
             linkerSettings: [.linkedLibrary("qrencode")]
         ),
-        effectful("HTTPService", in: "Server", ["CZlib", logging] + nio),
+        effectful("HTTPService", in: "Server", ["Primitives", "CZlib", logging] + nio),
         effectful("Egress", in: "Server", ["Threads"] + outgoing),
         .target(
             name: "CFido",
@@ -211,10 +211,15 @@ let package = Package(
                 "Encryption", "Projections", "MultiRaft", "Sync", "Threads",
             ]
         ),
+        .target(
+            name: "CSandbox",
+            path: "Sources/Server/CSandbox",
+            linkerSettings: [.linkedLibrary("seccomp")]
+        ),
         effectful(
             "Media",
             in: "Server",
-            ["Primitives", "Encryption", "Blobs", "Partitions", "Threads"]
+            ["Primitives", "Encryption", "Blobs", "Partitions", "Threads", "CSandbox"]
         ),
         effectful(
             "Gateway",

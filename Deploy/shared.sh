@@ -17,7 +17,7 @@ SERVER_FLAGS=(-c release --static-swift-stdlib --scratch-path .build-server)
 # To build and to run; the last one makes pictures small.
 # shellcheck disable=SC2034
 BUILD_PACKAGES=(git g++ librocksdb-dev libargon2-dev libssl-dev liblz4-dev zlib1g-dev libldap-dev
-    qrencode libqrencode-dev libfido2-dev libvips-tools)
+    qrencode libqrencode-dev libfido2-dev libseccomp-dev libvips-tools)
 
 # The given Debian packages that are not installed.
 missing_packages() {

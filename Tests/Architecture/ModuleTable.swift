@@ -38,7 +38,7 @@ enum ModuleTable {
     private static let core = [
         Module("Core/Primitives", .pure),
         Module("Core/Raft", .pure, ["Primitives"]),
-        Module("Core/MatrixModel", .pure, ["Crypto"]),
+        Module("Core/MatrixModel", .pure, ["Primitives", "Crypto"]),
         Module("Core/MatrixRules", .pure, ["MatrixModel"]),
         Module(
             "Core/Homeserver",
@@ -102,7 +102,7 @@ enum ModuleTable {
 
     private static let server = [
         Module("Server/Configuration", .effectful, ["Yams"]),
-        Module("Server/AdminProtocol", .effectful),
+        Module("Server/AdminProtocol", .effectful, ["Primitives"]),
         Module(
             "Server/AuditTrail",
             .effectful,
@@ -118,8 +118,8 @@ enum ModuleTable {
             "Server/HTTPService",
             .effectful,
             [
-                "CZlib", "NIOCore", "NIOPosix", "NIOTLS", "NIOSSL", "NIOHTTP2", "NIOHPACK",
-                "Logging",
+                "Primitives", "CZlib", "NIOCore", "NIOPosix", "NIOTLS", "NIOSSL", "NIOHTTP2",
+                "NIOHPACK", "Logging",
             ]
         ),
         // The one way out to machines that users name.
@@ -149,10 +149,11 @@ enum ModuleTable {
                 "Encryption", "Projections", "MultiRaft", "Sync", "Threads",
             ]
         ),
+        Module("Server/CSandbox", .foreign),
         Module(
             "Server/Media",
             .effectful,
-            ["Primitives", "Encryption", "Blobs", "Partitions", "Threads"]
+            ["Primitives", "Encryption", "Blobs", "Partitions", "Threads", "CSandbox"]
         ),
         Module(
             "Server/Gateway",

@@ -1,3 +1,4 @@
+import Homeserver
 package import MessageLog
 import Partitions
 import Primitives
@@ -6,9 +7,13 @@ import Primitives
 /// it led; who restarts it may find a disk that works, or one that has to go.
 package struct DiskStalled: Error, Sendable {}
 
-/// The thread that runs all partitions has finished nothing for so long that the node must end: it waits for a
-/// read, or for a lock, that never comes back. All else here goes on, and would hide it.
-package struct HostStalled: Error, Sendable {}
+/// The watchdog's error: the thread that runs all partitions has made no progress for 20 seconds.
+package struct HostStalled: Error, Sendable {
+    /// The type of the command that the thread was executing, or nil if it stalled elsewhere.
+    package let command: String?
+    /// The account that issued the command, if the command identifies one.
+    package let account: String?
+}
 
 /// Another node knows of a later start of this one: it runs on disks of the past, or on a copy of them, and
 /// may have forgotten what it had promised. Before the process ends, the mark is to say so (`disown`).
@@ -43,6 +48,8 @@ struct LivenessLoop {
         let syncs: @Sendable () -> UInt64
         /// How many steps the host has finished.
         let steps: @Sendable () -> UInt64
+        /// The command that the host is executing, if any.
+        let runningCommand: @Sendable () -> Command?
         /// The node's clock floor, as it is on disk.
         let floor: @Sendable () -> HybridTimestamp
     }
@@ -97,6 +104,9 @@ struct LivenessLoop {
         if output.asksDisk { effects.askDisk() }
         if let later = output.laterLife { throw RolledBackDisks(start: life, laterStart: later) }
         if output.diskIsDead { throw DiskStalled() }
-        if output.hostIsDead { throw HostStalled() }
+        if output.hostIsDead {
+            let action = effects.runningCommand()?.action
+            throw HostStalled(command: action?.typeName, account: action?.account)
+        }
     }
 }

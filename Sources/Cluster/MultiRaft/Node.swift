@@ -199,6 +199,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
             },
             syncs: { storage.statistics.syncs },
             steps: { shared.hostSteps },
+            runningCommand: { shared.runningCommand },
             floor: { shared.floor }
         )
     }
@@ -478,6 +479,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
             server: ServerName(trusted: serverName)
         )
         maker.limits = settings.accounts
+        maker.commandObserver = { [shared] in shared.runningCommand = $0 }
         maker.hasPeers = !settings.peers.isEmpty
         maker.raft.usesStoreLiveness = true
         maker.raft.batchesAppends = true

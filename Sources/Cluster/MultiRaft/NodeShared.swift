@@ -47,6 +47,7 @@ final class NodeShared: Sendable {
     private let own = Atomic<UInt32>(0)
     private let durableFloor = Atomic<UInt64>(0)
     private let steps = Atomic<UInt64>(0)
+    private let running = Mutex<Command?>(nil)
     private let history = Mutex<Incarnation?>(nil)
 
     init(entropy: @escaping @Sendable (Int) -> [UInt8]) { random = entropy }
@@ -86,6 +87,12 @@ final class NodeShared: Sendable {
 
     /// What the host has finished since the start.
     var hostSteps: UInt64 { steps.load(ordering: .relaxed) }
+
+    /// The command that the host is executing, if any.
+    var runningCommand: Command? {
+        get { running.withLock { $0 } }
+        set { running.withLock { $0 = newValue } }
+    }
 
     func noteStep() { steps.add(1, ordering: .relaxed) }
 

@@ -32,6 +32,7 @@ package struct Command: Hashable, Sendable {
         // Accounts
         case createAccount(CreateAccount)
         case changePassword(ChangePassword)
+        case revokeCredentials(RevokeCredentials)
         case deactivateAccount(DeactivateAccount)
         case setProfile(SetProfile)
         case issueLoginToken(IssueLoginToken)
@@ -113,6 +114,7 @@ extension Command.Action {
         case .closeReport(let command): command
         case .createAccount(let command): command
         case .changePassword(let command): command
+        case .revokeCredentials(let command): command
         case .deactivateAccount(let command): command
         case .setProfile(let command): command
         case .issueLoginToken(let command): command
@@ -188,6 +190,8 @@ extension Command.Action {
         case CloseReport.kind: self = .closeReport(try .read(version, from: &reader))
         case CreateAccount.kind: self = .createAccount(try .read(version, from: &reader))
         case ChangePassword.kind: self = .changePassword(try .read(version, from: &reader))
+        case RevokeCredentials.kind:
+            self = .revokeCredentials(try .read(version, from: &reader))
         case DeactivateAccount.kind:
             self = .deactivateAccount(try .read(version, from: &reader))
         case SetProfile.kind: self = .setProfile(try .read(version, from: &reader))

@@ -55,7 +55,7 @@ package enum AdminReply: Sendable, Equatable {
     }
 
     package init(line: [UInt8]) throws(AdminParseError) {
-        let value = try AdminValue(parsing: line)
+        let value = try AdminValue(parsing: line, isReply: true)
         if let progress = value["progress"] {
             self = .progress(progress)
         } else if value["ok"]?.bool == true {

@@ -1,3 +1,5 @@
+import Primitives
+
 /// Why a line from the socket is no JSON.
 package struct AdminParseError: Error, Sendable, Equatable, CustomStringConvertible {
     package let message: String
@@ -8,8 +10,11 @@ package struct AdminParseError: Error, Sendable, Equatable, CustomStringConverti
 
 extension AdminValue {
     /// Strict JSON, at most 64 levels deep.
-    package init(parsing text: [UInt8]) throws(AdminParseError) {
-        var parser = AdminParser(text: text)
+    ///
+    /// - Parameter isReply: Whether a node wrote the text. A reply can quote stored text, so it is
+    ///   exempt from `CombiningMarks.runLimit`.
+    package init(parsing text: [UInt8], isReply: Bool = false) throws(AdminParseError) {
+        var parser = AdminParser(text: text, isReply: isReply)
         self = try parser.document()
     }
 
@@ -20,9 +25,8 @@ extension AdminValue {
 
 private struct AdminParser {
     let text: [UInt8]
+    let isReply: Bool
     var position = 0
-
-    init(text: [UInt8]) { self.text = text }
 
     mutating func document() throws(AdminParseError) -> AdminValue {
         let value = try self.value(depth: 0)
@@ -126,6 +130,9 @@ private struct AdminParser {
             case UInt8(ascii: "\""):
                 guard let string = String(validating: bytes, as: UTF8.self) else {
                     throw problem("a text is not UTF-8")
+                }
+                guard isReply || !CombiningMarks.exceedLimit(in: bytes[...]) else {
+                    throw problem("a string contains \(CombiningMarks.violation)")
                 }
                 return string
             case UInt8(ascii: "\\"): try escape(into: &bytes)

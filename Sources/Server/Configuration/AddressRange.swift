@@ -35,6 +35,11 @@ package struct AddressRange: Sendable, Hashable, CustomStringConvertible {
         return true
     }
 
+    /// Whether the address has bits set beyond the prefix, as in `10.0.0.5/24`.
+    var hasHostBits: Bool {
+        (prefixBits..<bytes.count * 8).contains { bytes[$0 / 8] & (0x80 >> UInt8($0 % 8)) != 0 }
+    }
+
     /// 127.0.0.0/8, ::1 and the name `localhost`.
     package static func isLoopback(_ address: String) -> Bool {
         if address == "localhost" { return true }

@@ -7,7 +7,8 @@ extension Configuration {
             "server.second_factor_for", "server.directory_without_login",
             "server.access_token_seconds", "server.presence", "server.notices",
             "server.encrypt_new_rooms", "audit.keep_names_days", "audit.syslog_host",
-            "audit.syslog_port",
+            "audit.syslog_port", "server.public_profiles", "network.token_in_query",
+            "cluster.out_of_touch_seconds",
             "ldap.base", "ldap.filter", "ldap.name_attribute", "ldap.id_attribute", "ldap.roles",
         ]
         let sections = [

@@ -38,7 +38,7 @@ package struct Configuration: Sendable, Equatable {
         package var registrationToken: Secret?
         package var registrationTokenFile: String?
         package var accessTokenSeconds = 3_600
-        package var secondFactorFor = SecondFactorFor.administrators
+        package var secondFactorFor = SecondFactorFor.auto
         package var encryptNewRooms = NewRoomEncryption.off
         package var directoryWithoutLogin = false
         package var publicProfiles = false
@@ -66,6 +66,8 @@ package struct Configuration: Sendable, Equatable {
 
     /// Whose logins need more than a password.
     package enum SecondFactorFor: String, Sendable, CaseIterable {
+        /// `administrators` if the server has a login page, and `nobody` with a warning otherwise.
+        case auto
         case nobody, administrators, everybody
     }
 

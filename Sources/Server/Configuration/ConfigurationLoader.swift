@@ -7,8 +7,8 @@ extension Configuration {
     ///
     /// - Parameters:
     ///   - file: a YAML file; nil for defaults alone. Its folder is where relative paths start.
-    ///   - environment: names without `__` are not looked at, so that variables of other
-    ///     purpose (`WARBLER_ROOT_KEY`) may exist.
+    ///   - environment: Names without `__`, such as `WARBLER_ROOT_KEY`, are ignored unless they are
+    ///     the name of a setting with a single underscore as the separator.
     /// - Throws: everything that is wrong, at once.
     package static func load(
         file: String?,
@@ -124,9 +124,40 @@ struct ConfigurationLoader {
     private mutating func apply(environment: [String: String]) {
         let prefix = "WARBLER_"
         for (name, value) in environment.sorted(by: { $0.key < $1.key }) {
-            guard name.hasPrefix(prefix), name.contains("__") else { continue }
+            guard name.hasPrefix(prefix) else { continue }
             let words = separated(String(name.dropFirst(prefix.count)).lowercased(), by: "__")
-            set(words.joined(separator: "."), plain(value), at: name)
+            guard words.count > 1 else {
+                for key in settableKeys
+                where key.replacing(".", with: "_") == words[0]
+                    && name != configuration.keys.variable
+                {
+                    let meant = prefix + key.replacing(".", with: "__").uppercased()
+                    complain(
+                        name,
+                        "this variable has no effect. To set `\(key)`, name it \(meant)."
+                    )
+                }
+                continue
+            }
+            let (key, before) = (words.joined(separator: "."), configuration)
+            set(key, plain(value), at: name)
+            // An unset variable in a deployment template must not switch a setting off.
+            if value.isEmpty, configuration != before {
+                complain(
+                    name,
+                    "an empty value would clear `\(key)`. Remove the variable, or set it to null."
+                )
+            }
+        }
+    }
+
+    /// Every key that can be set now, including those of the next entry of each list.
+    private var settableKeys: [String] {
+        ConfigurationSchema.lists.reduce(Array(ConfigurationSchema.settings.keys)) { keys, list in
+            keys
+                + (0...list.count(configuration)).flatMap { index in
+                    list.keys.map { "\(list.name).\(index).\($0)" }
+                }
         }
     }
 
@@ -223,6 +254,7 @@ struct ConfigurationLoader {
         checkLDAP()
         checkListeners()
         checkKeys()
+        checkSecuritySettings()
         let storage = configuration.storage
         if storage.reserveCriticalBytes > storage.reserveLowBytes {
             complain(

@@ -99,10 +99,11 @@ package enum ConfigurationSchema {
             .choice(
                 "server.second_factor_for",
                 \.server.secondFactorFor,
-                "Who needs a second factor beside the password: nobody, administrators (every role but person\n"
-                    + "and bot), or everybody. Who has none sets it up at the next login;\n"
-                    + "`warbler user list --without-second-factor` names them. It needs\n"
-                    + "the login page, and so `public_base_url`."
+                "Who must use multi-factor authentication (MFA): nobody, administrators (every role except\n"
+                    + "person and bot), everybody, or auto. Users without a second factor enrol at their next login;\n"
+                    + "`warbler user list --without-second-factor` lists them. MFA needs the login page, and therefore\n"
+                    + "`public_base_url`. Without the login page, the server refuses to start with administrators or\n"
+                    + "everybody. auto means administrators if there is a login page, and nobody (with a warning) if not."
             ),
             .choice(
                 "server.encrypt_new_rooms",

@@ -198,6 +198,13 @@ package struct Setting<Root: Sendable>: Sendable {
                         message: "holds \"\(text)\", which is no IP address or ADDRESS/BITS range"
                     )
                 }
+                guard !range.hasHostBits else {
+                    throw SettingProblem(
+                        message:
+                            "contains \"\(text)\", which has bits set beyond its prefix. Write "
+                            + "the network's address, or omit the prefix for a single host."
+                    )
+                }
                 ranges.append(range)
             }
             root[keyPath: field] = ranges

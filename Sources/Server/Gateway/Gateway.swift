@@ -6,6 +6,7 @@ import KeyValue
 import MatrixModel
 package import Media
 import MultiRaft
+import Primitives
 package import Providers
 package import Reading
 import Synchronization
@@ -467,6 +468,8 @@ package final class Gateway: Sendable {
     func explanation(of error: any Error, _ template: String) -> MatrixError {
         switch error {
         case let error as MatrixError: return error
+        case HTTPFault.tooManyCombiningMarks:
+            return .invalidParam("The form contains \(CombiningMarks.violation)")
         // Nobody is there to read it.
         case is IncomingBody.Lost: return .unavailable("the request did not come through")
         case is MediaLibrary.NotKept:

@@ -99,6 +99,9 @@ final class ServiceCore: Sendable {
         var request = request
         // A preflight asks what browsers may do, which is the same everywhere: no route, no token.
         if request.method == .options { return .answer(HTTPResponse(status: 204), request) }
+        guard !request.hasTooManyCombiningMarks else {
+            return .answer(response(to: .tooManyCombiningMarks), request)
+        }
         switch router.match(request.method, request.pathBytes) {
         case .found(let route, let template, let parameters):
             request.template = template

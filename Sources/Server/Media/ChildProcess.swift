@@ -1,30 +1,36 @@
 import Glibc
 import Threads
 
-/// Runs a program that is given bytes and prints others, with a deadline. No shell, no files.
+/// Runs a sandboxed program as a filter from standard input to standard output, with a deadline.
 enum ChildProcess {
     struct Failure: Error, CustomStringConvertible {
-        /// It cannot be started at all.
-        var isMissing = false
         /// It gave up by itself.
         var hasGivenUp = false
         let description: String
     }
 
     /// - Parameters:
-    ///   - arguments: the program, looked up in `PATH`, and its arguments.
+    ///   - arguments: The absolute path of the program, and its arguments.
     ///   - next: the next bytes for it; none at the end.
     ///   - bytesMax: more output is a failure.
     static func run(
         _ arguments: [String],
+        in sandbox: Sandbox,
         environment: [String],
         milliseconds: UInt64,
         bytesMax: Int,
         feeding next: () throws -> [UInt8]
     ) throws -> [UInt8] {
         let (input, output) = (try makePipe(), try makePipe())
-        let process: pid_t
-        do { process = try spawn(arguments, environment, input.reader, output.writer) } catch {
+        let process: Sandbox.Process
+        do {
+            process = try sandbox.spawn(
+                arguments,
+                environment: environment,
+                input: input.reader,
+                output: output.writer
+            )
+        } catch {
             for end in [input.reader, input.writer, output.reader, output.writer] { close(end) }
             throw error
         }
@@ -33,23 +39,21 @@ enum ChildProcess {
         var isDone = false
         defer {
             if !isDone {
-                kill(process, SIGKILL)
-                _ = wait(for: process)
+                kill(process.id, SIGKILL)
+                _ = wait(for: process.id)
             }
+            close(process.descriptor)
         }
-        let bytes = try exchange(
-            input.writer,
-            output.reader,
-            until: monotonicMilliseconds() + milliseconds,
-            bytesMax,
-            next
-        )
+        let deadline = monotonicMilliseconds() + milliseconds
+        let bytes = try exchange(input.writer, output.reader, until: deadline, bytesMax, next)
+        // A compromised program could close its output and then sleep.
+        var exit = [pollfd(fd: process.descriptor, events: Int16(POLLIN), revents: 0)]
+        try awaitEvent(&exit, until: deadline)
         isDone = true
-        let status = wait(for: process)
+        let status = wait(for: process.id)
         guard status == 0 else {
             let signal = status & 0x7f
             throw Failure(
-                isMissing: signal == 0 && status >> 8 & 0xff == 127,
                 hasGivenUp: signal == 0,
                 description: signal == 0
                     ? "it ended with status \(status >> 8 & 0xff)"
@@ -66,39 +70,18 @@ enum ChildProcess {
         return (ends[0], ends[1])
     }
 
-    private static func spawn(
-        _ arguments: [String],
-        _ environment: [String],
-        _ input: Int32,
-        _ output: Int32
-    ) throws -> pid_t {
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_adddup2(&actions, input, 0)
-        posix_spawn_file_actions_adddup2(&actions, output, 1)
-        posix_spawn_file_actions_addopen(&actions, 2, "/dev/null", O_WRONLY, 0)
-        keepFilesToOurselves()
-        let argv = arguments.map { strdup($0) } + [nil]
-        let envp = environment.map { strdup($0) } + [nil]
-        defer { for text in argv + envp { free(text) } }
-        var process: pid_t = 0
-        let code = posix_spawnp(&process, arguments[0], &actions, nil, argv, envp)
-        guard code == 0 else {
-            throw Failure(isMissing: true, description: String(cString: strerror(code)))
-        }
-        return process
-    }
-
-    /// It gets no socket and no database, whoever opened them how.
-    private static func keepFilesToOurselves() {
-        guard let listing = opendir("/proc/self/fd") else { return }
-        defer { closedir(listing) }
-        while let entry = readdir(listing) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if let file = Int32(name), file > STDERR_FILENO { _ = fcntl(file, F_SETFD, FD_CLOEXEC) }
+    /// Blocks until one of the descriptors is ready, and throws when the deadline passes.
+    private static func awaitEvent(_ descriptors: inout [pollfd], until deadline: UInt64) throws {
+        while true {
+            let now = monotonicMilliseconds()
+            guard now < deadline else { throw Failure(description: "the program timed out") }
+            let ready = poll(
+                &descriptors,
+                nfds_t(descriptors.count),
+                Int32(clamping: deadline - now)
+            )
+            if ready > 0 { return }
+            if ready < 0, errno != EINTR { throw failure("poll") }
         }
     }
 
@@ -119,15 +102,9 @@ enum ChildProcess {
         var (waiting, sent) = ([UInt8](), 0)
         var (printed, buffer) = ([UInt8](), [UInt8](repeating: 0, count: 64 * 1024))
         while true {
-            let now = monotonicMilliseconds()
-            guard now < deadline else { throw Failure(description: "it took too long") }
             var ends = [pollfd(fd: output, events: Int16(POLLIN), revents: 0)]
             if isFeeding { ends.append(pollfd(fd: input, events: Int16(POLLOUT), revents: 0)) }
-            let ready = poll(&ends, nfds_t(ends.count), Int32(clamping: deadline - now))
-            guard ready > 0 else {
-                if ready < 0, errno != EINTR { throw failure("poll") }
-                continue
-            }
+            try awaitEvent(&ends, until: deadline)
             if isFeeding, ends[1].revents != 0 {
                 if sent == waiting.count { (waiting, sent) = (try next(), 0) }
                 let count =

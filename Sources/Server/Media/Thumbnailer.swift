@@ -3,28 +3,37 @@ package import Encryption
 import Synchronization
 import Threads
 
-/// Makes pictures small, by libvips in a process of its own: whatever a picture does to it happens there, with little
-/// memory, little time and no files. What was made is kept, encrypted, for as long as this process runs.
+/// Creates thumbnails with a sandboxed `ImageDecoder`, and caches them in encrypted files for the
+/// lifetime of the process.
 package final class Thumbnailer: Sendable {
     package enum Failure: Error {
         /// It is no picture of a kind that is made small, or a broken one.
         case noPicture
-        /// It takes more memory or time than there is for one.
+        /// The image has too many pixels, or decoding it exceeded the time or memory limit.
         case tooLarge
         case overloaded
         /// `vipsthumbnail` is not installed.
         case noProgram
+        /// The decoder's sandbox could not be set up, so no image is decoded.
+        case noSandbox
     }
+
+    /// Whether this node can create thumbnails.
+    package enum Status: Sendable, Equatable {
+        case sandboxed
+        case notInstalled
+        case noSandbox(reason: String)
+    }
+
+    package let status: Status
+    private let decoder: ImageDecoder?
 
     private static let threads = 2
     private static let waitingMax = 500
     private static let personMax = 100
-    private static let milliseconds: UInt64 = 15_000
-    private static let outputMax = 16 << 20
     private static let keptBytesMax = 1 << 30
     /// The smallest takes a block and an inode.
     private static let countedBytesMin = 16 << 10
-    private static let pieceBytes = 256 << 10
 
     private struct Wish: Hashable {
         let blob: Digest
@@ -58,7 +67,14 @@ package final class Thumbnailer: Sendable {
     /// - Parameters:
     ///   - folder: its own; nothing that lies there can be opened any more.
     ///   - key: fresh.
-    package init(in folder: BlobFolder, under key: SecretKey) {
+    ///   - secrets: Files and directories that the decoder must not be able to read.
+    package init(in folder: BlobFolder, under key: SecretKey, protecting secrets: [String] = []) {
+        var (decoder, status): (ImageDecoder?, Status) = (nil, .notInstalled)
+        do { decoder = try ImageDecoder(protecting: secrets) } catch {
+            status = .noSandbox(reason: "\(error)")
+        }
+        self.decoder = decoder
+        self.status = decoder == nil ? status : .sandboxed
         self.folder = folder
         self.key = key
         folder.clear()
@@ -83,6 +99,7 @@ package final class Thumbnailer: Sendable {
     ) async throws -> BlobReader {
         let beginning = try file.read(0..<min(file.size, ImageKind.beginning))
         guard let kind = ImageKind(beginning) else { throw Failure.noPicture }
+        guard let decoder else { throw status == .notInstalled ? Failure.noProgram : .noSandbox }
         // What is cut out of a moving picture would jump.
         let wish = Wish(blob: blob, size: size, moves: moves && kind.mayMove && !size.isCropped)
         let made: Made
@@ -91,7 +108,7 @@ package final class Thumbnailer: Sendable {
         } else {
             let result = await jobs.outcome(of: wish, for: person) { [self] in
                 // Somebody else may have had it made since.
-                known(wish).map { .success($0) } ?? make(wish, kind, file)
+                known(wish).map { .success($0) } ?? make(wish, kind, file, with: decoder)
             }
             made = try (result ?? .failure(.overloaded)).get()
         }
@@ -147,10 +164,11 @@ package final class Thumbnailer: Sendable {
     private func make(
         _ wish: Wish,
         _ kind: ImageKind,
-        _ file: BlobReader
+        _ file: BlobReader,
+        with decoder: ImageDecoder
     ) -> Result<Made, Failure> {
         do {
-            let picture = try shrink(file, kind, wish)
+            let picture = try decoder.thumbnail(of: file, kind, wish.size, animated: wish.moves)
             guard ImageKind(Array(picture.prefix(ImageKind.beginning))) != nil else {
                 return .failure(.noPicture)
             }
@@ -168,43 +186,13 @@ package final class Thumbnailer: Sendable {
             )
             keep(made, for: wish)
             return .success(made)
-        } catch let failure as ChildProcess.Failure where failure.isMissing {
-            return .failure(.noProgram)
+        } catch let failure as Failure {
+            return .failure(failure)
+        } catch is Sandbox.Failure {
+            // The sandbox worked at startup, so the system is probably out of processes or memory.
+            return .failure(.overloaded)
         } catch let failure as ChildProcess.Failure where !failure.hasGivenUp {
             return .failure(.tooLarge)
         } catch { return .failure(.noPicture) }
-    }
-
-    private func shrink(_ file: BlobReader, _ kind: ImageKind, _ wish: Wish) throws -> [UInt8] {
-        var arguments = [
-            // Address space, seconds of work, bytes in files: a picture of 50 million points takes less.
-            "prlimit", "--as=1073741824", "--cpu=10", "--fsize=0", "--core=0", "--nofile=64", "--",
-            "vipsthumbnail", wish.moves ? "stdin[n=-1]" : "stdin",
-        ]
-        if wish.size.isCropped {
-            arguments += ["-s", "\(wish.size.width)x\(wish.size.height)", "-m", "centre"]
-        } else {
-            // Never larger than it is.
-            arguments += ["-s", "\(wish.size.width)x\(wish.size.height)>"]
-        }
-        // Without what cameras write about places and people.
-        let format =
-            wish.moves ? ".webp[strip]" : kind == .jpeg ? ".jpg[strip,Q=85]" : ".png[strip]"
-        var offset = 0
-        return try ChildProcess.run(
-            arguments + ["-o", format],
-            environment: [
-                "PATH=/usr/local/bin:/usr/bin:/bin", "VIPS_BLOCK_UNTRUSTED=1", "VIPS_CONCURRENCY=1",
-                "VIPS_DISC_THRESHOLD=2g",
-                // What it would compile for this machine takes a file.
-                "VIPS_NOVECTOR=1",
-            ],
-            milliseconds: Self.milliseconds,
-            bytesMax: Self.outputMax
-        ) {
-            let end = min(offset + Self.pieceBytes, file.size)
-            defer { offset = end }
-            return try file.read(offset..<end)
-        }
     }
 }

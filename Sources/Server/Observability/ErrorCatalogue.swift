@@ -307,13 +307,12 @@ package enum ErrorCatalogue {
         ),
         Entry(
             "E-NODE-STALLED",
-            "The node stood still",
+            "The watchdog stopped a stalled node",
             exit: 74,
-            "Everything that is read, decided and folded goes through one thread, and that has finished "
-                + "nothing for 20 s: as a rule because a disk never answers a read. The other nodes have taken "
-                + "over what it led.",
-            "Start it again. If that happens once more, look at the kernel's log for errors of the disk (`dmesg`), "
-                + "and replace it; if there are none, report it."
+            "The thread that runs all partitions made no progress for 20 s, and the other nodes took over "
+                + "its partitions. The log line names the command that was running and the account that sent it.",
+            "Restart the node. If the log names an account, lock it with `warbler user lock` and report the "
+                + "log line as a bug. If it names no command, check `dmesg` for disk errors."
         ),
         Entry(
             "E-NODE-ROLLBACK",
@@ -431,7 +430,7 @@ package enum ErrorCatalogue {
             "The configuration has errors",
             exit: 78,
             "Each is listed with its file and line.",
-            "Correct them; warbler config check FILE."
+            "Correct them, and run `warbler config check FILE`. That command does not read CA and identity files."
         ),
         Entry(
             "E-LISTEN",

@@ -8,6 +8,8 @@ package enum LogKey: String, Sendable, CaseIterable {
     case address, bytes, code, command, count, duration, epoch, file, from, index, level, limit
     case method, name, node, partition, pid, port, reason, records, replica, request, role, route
     case source, state, status, term, to, version
+    /// A user ID in clear text. Only the watchdog logs it, so that the operator can lock the account.
+    case account
     /// Written as a pseudonym: equal values look alike within one run of the process.
     case user, room, device
 

@@ -1,3 +1,5 @@
+import Primitives
+
 /// Somebody whom another system knows: by a name that never changes and is never given to others.
 package struct ForeignPerson: Sendable, Hashable {
     /// `sub` of OpenID Connect, `entryUUID` (Active Directory: `objectGUID`) of a directory.
@@ -33,7 +35,9 @@ package struct ForeignPerson: Sendable, Hashable {
     }
 
     private static func wish(_ text: String?) -> String? {
-        guard let text, (1...nameBytesMax).contains(text.utf8.count) else { return nil }
+        guard let text, (1...nameBytesMax).contains(text.utf8.count),
+            !CombiningMarks.exceedLimit(in: ArraySlice(text.utf8))
+        else { return nil }
         return text
     }
 }

@@ -73,9 +73,8 @@ extension AdminCommands {
     func resetPassword(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         let name = try request.text("name")
         let (password, isGenerated) = try password(request)
-        let logsOut = !request.flag("keep_sessions")
         let user = try waiting { [accounts] in
-            try await accounts.resetPassword(of: name, to: password, logsOut: logsOut)
+            try await accounts.resetPassword(of: name, to: password)
         }
         return answer(user, isGenerated ? password : nil)
     }
@@ -128,7 +127,7 @@ extension AdminCommands {
         }
         let password = generatedPassword()
         let user = try waiting { [accounts] in
-            try await accounts.resetPassword(of: name, to: password, logsOut: false)
+            try await accounts.resetPassword(of: name, to: password)
         }
         return answer(user, password)
     }

@@ -5,6 +5,7 @@ import Gateway
 import HTTPService
 import Homeserver
 import KeyValue
+import Media
 import MultiRaft
 import Partitions
 import Primitives
@@ -80,6 +81,11 @@ struct NodePicture: Sendable {
                 .init("disk", diskFigures),
                 .init("uploaded_files", keeper.figures),
                 .init("keys", try keyFigures()),
+                .init(
+                    "security",
+                    SecurityStatus(configuration, thumbnails: keeper.library.thumbnails.status)
+                        .report
+                ),
             ] + (directory?.line ?? []) + [.init("partitions", partitions)]
         )
     }

@@ -77,13 +77,26 @@ final class Service: Sendable {
             // Promises rest on the disk: what it refuses once is never tried again (2.5).
             health.add(.faulty)
             let failure = StartFailure(error)
-            logger.record(
-                .critical,
-                "the node stops because its storage failed",
-                [.code: LogValue(failure.code), .reason: LogValue(failure.message)]
-            )
+            let (code, reason) = (LogValue(failure.code), LogValue(failure.message))
+            if let stall = error as? HostStalled {
+                logger.record(
+                    .critical,
+                    "watchdog timeout; stopping the node",
+                    [
+                        .code: code, .reason: reason, .command: LogValue(stall.command ?? "none"),
+                        .account: LogValue(stall.account ?? "none"),
+                    ]
+                )
+            } else {
+                logger.record(
+                    .critical,
+                    "the node stops because its storage failed",
+                    [.code: code, .reason: reason]
+                )
+            }
             _exit(failure.exitStatus)
         }
+        try SecurityStatus.checkCertificateFiles(of: configuration)
         try NodeFiles.claim(configuration, mode)
         metrics.registerProcess(version: Warblerd.version)
         metrics.gauge(.ready) { health.isReady ? 1 : 0 }
@@ -91,6 +104,7 @@ final class Service: Sendable {
         metrics.gauge(.partitionsOutOfService) { Double(health.faults.count) }
         let door = try FrontDoor(configuration, health, metrics, logger)
         let reload = Reload(
+            running: configuration,
             read: reread,
             log: log,
             server: door.server,
@@ -386,7 +400,12 @@ final class Service: Sendable {
             hasSpace: { disk.level != .critical },
             send: { cluster.send([($1, .blob($0))]) }
         )
-        let thumbnails = Thumbnailer(in: small, under: SecretKey(drawnBy: Entropy.bytes))
+        let thumbnails = Thumbnailer(
+            in: small,
+            under: SecretKey(drawnBy: Entropy.bytes),
+            protecting: configuration.secretPaths
+        )
+        SecurityStatus(configuration, thumbnails: thumbnails.status).logWarnings(to: logger)
         let keeper = BlobKeeper(
             node,
             folder,

@@ -46,7 +46,8 @@ extension GatewaySettings {
         callsURL = configuration.calls.livekitServiceURL
         hasGatewaysInside = !configuration.push.gatewaysInside.isEmpty
         secondFactorFor =
-            SecondFactorFor(rawValue: configuration.server.secondFactorFor.rawValue) ?? .everybody
+            SecondFactorFor(rawValue: configuration.effectiveSecondFactorPolicy.rawValue)
+            ?? .everybody
         renewedTokenMilliseconds = UInt64(configuration.server.accessTokenSeconds) * 1_000
         passwordCharactersMin = configuration.passwords.charactersMin
         passwordCost = PasswordCost(
@@ -200,8 +201,11 @@ extension HTTPSettings {
         connectionsPerTrustedAddressMax = limits.connectionsPerTrustedAddress
         streamsMax = limits.http2Streams
         streamResetsMax = limits.http2ResetsPer10Seconds
-        trustedProxies = configuration.network.trustedProxies.compactMap {
-            HTTPService.AddressRange("\($0)")
+        trustedProxies = configuration.network.trustedProxies.map {
+            guard let range = HTTPService.AddressRange("\($0)") else {
+                preconditionFailure("the configuration accepts only valid address ranges")
+            }
+            return range
         }
     }
 }

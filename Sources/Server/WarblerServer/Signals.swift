@@ -58,6 +58,8 @@ final class Signals: @unchecked Sendable {
 /// What SIGHUP reads again: the level of the log and its file, the certificate and its key. What
 /// is wrong with the new ones is logged, and the old ones stay.
 struct Reload: Sendable {
+    /// The configuration that the node started with.
+    let running: Configuration
     let read: @Sendable () throws -> Configuration
     let log: NodeLog
     let server: HTTPServer
@@ -73,6 +75,14 @@ struct Reload: Sendable {
                 "the log's settings were read again",
                 [.level: LogValue(fresh.logging.level.rawValue)]
             )
+            let pending = fresh.keysRequiringRestart(since: running)
+            if !pending.isEmpty {
+                logger.record(
+                    .warning,
+                    "changed settings are not in effect; restart the node",
+                    [.name: LogValue(pending.joined(separator: ", "))]
+                )
+            }
         } catch {
             logger.record(
                 .error,

@@ -75,7 +75,7 @@ struct StartFailure: Error, CustomStringConvertible {
         case is HostStalled:
             self.init(
                 "E-NODE-STALLED",
-                "the thread that runs all partitions has finished nothing for 20 s",
+                "the thread that runs all partitions has made no progress for 20 s",
                 exitStatus: 74
             )
         case let error as RolledBackDisks:

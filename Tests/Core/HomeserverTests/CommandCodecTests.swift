@@ -37,6 +37,7 @@ struct CommandCodecTests {
         case .closeReport: "closeReport"
         case .createAccount: "createAccount"
         case .changePassword: "changePassword"
+        case .revokeCredentials: "revokeCredentials"
         case .deactivateAccount: "deactivateAccount"
         case .setProfile: "setProfile"
         case .issueLoginToken: "issueLoginToken"

@@ -103,17 +103,6 @@ struct DeviceTests {
         _ = try leader.run(login("E"))
         #expect(try devices(leader) == ["A", "C", "D", "E"])
         #expect(try leader.run(login("A")).rejection != nil)
-        _ = try leader.run(
-            .changePassword(
-                ChangePassword(
-                    userID: alice,
-                    passwordHash: "$i$",
-                    logsOutOthers: true,
-                    keeping: "E"
-                )
-            )
-        )
-        #expect(try devices(leader) == ["A", "E"])
         _ = try leader.run(.removeDevices(RemoveDevices(userID: alice, deviceIDs: [])))
         #expect(try devices(leader) == ["A"])
         // Another one takes its place, and none is left.

@@ -37,15 +37,10 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
     /// What earlier releases write, and what this one reads in it.
     static let earlier: [GoldenCommand] = [
         GoldenCommand(
-            action: .changePassword(
-                ChangePassword(
-                    userID: alice,
-                    passwordHash: "$h$",
-                    logsOutOthers: true,
-                    keeping: "DEV"
-                )
+            action: .claimKeys(
+                ClaimKeys(userID: alice, wishes: [.init(deviceID: "D", algorithm: "a")])
             ),
-            hex: "15010440613a7403246824010103444556"
+            hex: "23010440613a740101440161"
         ),
         GoldenCommand(
             action: .createAccount(
@@ -186,15 +181,20 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .changePassword(
-                ChangePassword(
+                ChangePassword(userID: alice, passwordHash: "$h$", isRenewal: true)
+            ),
+            hex: "15030440613a740324682401"
+        ),
+        GoldenCommand(
+            action: .revokeCredentials(
+                RevokeCredentials(
                     userID: alice,
                     passwordHash: "$h$",
-                    logsOutOthers: true,
-                    keeping: "DEV",
-                    isRenewal: true
+                    keptDevice: "DEV",
+                    resetsFactors: true
                 )
             ),
-            hex: "15020440613a740324682401010344455601"
+            hex: "3e010440613a740103246824010344455601"
         ),
         GoldenCommand(
             action: .deactivateAccount(DeactivateAccount(userID: alice, erase: true)),
@@ -307,15 +307,16 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                             .init(mac: [3], name: "bot", createdAt: time, expiresAt: 0)
                         ),
                         .removeAppPassword([3]), .useAppPassword([3], device: "DEV"),
-                        .link(ForeignIdentity(provider: "idp", subject: "s")),
+                        .link(ForeignIdentity(provider: "idp", subject: "s"), byUser: false),
                         .unlink(ForeignIdentity(provider: "idp", subject: "s")),
-                        .approve(ExpiringName([4], until: time)), .clear,
+                        .approve(ExpiringName([4], until: time)),
+                        .link(ForeignIdentity(provider: "idp", subject: "s"), byUser: true),
                     ]
                 )
             ),
             hex: "38010440613a740f01020102ac020203ad02040105010600000007016b80d095ffbc310501050601"
                 + "0500000008010980d095ffbc3107020101010208010109010303626f7480d095ffbc3100000a0103"
-                + "0b0103034445560c0369647001730d0369647001730e010480d095ffbc310f00"
+                + "0b0103034445560c0369647001730d0369647001730e010480d095ffbc311003696470017300"
         ),
         GoldenCommand(
             action: .setRole(
@@ -385,9 +386,13 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .claimKeys(
-                ClaimKeys(userID: alice, wishes: [.init(deviceID: "D", algorithm: "a")])
+                ClaimKeys(
+                    userID: alice,
+                    wishes: [.init(deviceID: "D", algorithm: "a")],
+                    claimant: "@b:t"
+                )
             ),
-            hex: "23010440613a740101440161"
+            hex: "23020440613a740101440161010440623a74"
         ),
         GoldenCommand(
             action: .sendToDevice(

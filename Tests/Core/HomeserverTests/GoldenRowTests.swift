@@ -257,9 +257,12 @@ struct GoldenRowTests {
         factors.appPasswords[0].devices = ["DEV"]
         factors.identities = [ForeignIdentity(provider: "idp", subject: "s")]
         factors.answered = [ExpiringName([9], until: time)]
-        let golden =
+        factors.userLinks = factors.identities
+        let firstVersion =
             "0101020102ac02010105010600000007016b80d095ffbc3101010101010303626f7480d095ffbc31"
             + "0001034445560103696470017301010980d095ffbc3100"
+        #expect(try Factors(versioned: bytes(firstVersion)[...]) == factors)
+        let golden = "02" + firstVersion.dropFirst(2) + "0103696470017300"
         #expect(hex(factors.withVersion()) == golden)
         #expect(try Factors(versioned: bytes(golden)[...]) == factors)
     }

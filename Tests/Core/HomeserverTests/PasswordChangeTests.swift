@@ -6,8 +6,8 @@ private let alice = "@a:t"
 
 @Suite("A new password")
 struct PasswordChangeTests {
-    private let newPassword = Command.Action.changePassword(
-        ChangePassword(userID: alice, passwordHash: "$i$", logsOutOthers: true, keeping: nil)
+    private let newPassword = Command.Action.revokeCredentials(
+        RevokeCredentials(userID: alice, passwordHash: "$i$")
     )
 
     private func device(_ id: String) -> AddDevice {

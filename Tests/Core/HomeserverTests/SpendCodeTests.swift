@@ -78,12 +78,7 @@ struct SpendCodeTests {
         _ = try leader.run(.removeDevices(RemoveDevices(userID: alice, deviceIDs: [])))
         #expect(try leader.run(spend(3)).rejection?.code == .forbidden)
         #expect(try leader.run(spend(3, version: 1)).rejection == nil)
-        let change = ChangePassword(
-            userID: alice,
-            passwordHash: "$i$",
-            logsOutOthers: false,
-            keeping: nil
-        )
+        let change = ChangePassword(userID: alice, passwordHash: "$i$")
         _ = try leader.run(.changePassword(change))
         #expect(try leader.run(spend(4, version: 1)).rejection?.code == .forbidden)
         #expect(try leader.run(spend(4, version: 2)).rejection == nil)

@@ -1,9 +1,6 @@
 """A clock on the wall that is wrong, or ahead of ours by days, for one process."""
 
-import shutil
-import subprocess
-
-from .node import Missing
+from .compiler import compile_c
 
 _SOURCE = """
 #define _GNU_SOURCE
@@ -28,12 +25,7 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
 
 def ahead(context, seconds):
     """Words for `node.wrapper`: it lives so many seconds later than we do."""
-    if not (compiler := shutil.which("gcc")):
-        raise Missing("gcc is not installed")
-    library = context.scratch / "clock.so"
-    if not library.exists():
-        words = [compiler, "-shared", "-fPIC", "-O1", "-x", "c", "-", "-o", str(library), "-ldl"]
-        subprocess.run(words, input=_SOURCE, text=True, check=True)
+    library = compile_c(context, "clock.so", _SOURCE, "-shared", "-fPIC", "-ldl")
     return ["env", f"LD_PRELOAD={library}", f"SECONDS_AHEAD={seconds}"]
 
 

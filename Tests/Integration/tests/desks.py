@@ -151,7 +151,7 @@ def ends(context):
         "everywhere": lambda: chat.post("/_matrix/client/v3/logout/all", {}),
         "lock": lambda: [node.cli("user", verb, "adam") for verb in ("lock", "unlock")],
         "role": lambda: [node.cli("role", "give", "adam", role) for role in ("person", "administrator")],
-        "password": lambda: node.cli("user", "reset-password", "adam", "--keep-sessions", input=PASSWORD + "\n"),
+        "password": lambda: node.cli("user", "reset-password", "adam", input=PASSWORD + "\n"),
         "close": lambda: node.cli("user", "deactivate", "adam", "--yes"),
     }.items():
         token = adam.log_in().token

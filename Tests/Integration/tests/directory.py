@@ -37,7 +37,7 @@ def checked(context):
         assert good in _check(node, **directory.settings())
         assert good in _check(node, **directory.settings(addresses=[plain])), "by StartTLS"
         assert good in _check(node, **directory.settings(addresses=["ldap://127.0.0.1:1", plain]))
-        both = {"addresses": [plain], "without_tls": True}
+        both = {"addresses": [plain], "without_tls": True, "ca_file": None}
         assert good in _check(node, **directory.settings(**both))
         for changes, advice in [
             # Whoever is in between has a certificate, too.

@@ -246,6 +246,19 @@ STATUS_SHAPE = {
         "wrap_epoch": int,
         "erasure_waits_for": list,
     },
+    "security": {
+        "mfa_required_for": str,
+        "login_page": bool,
+        "registration": str,
+        "encrypt_new_rooms": str,
+        "directory_without_login": bool,
+        "public_profiles": bool,
+        "token_in_query": bool,
+        "trusted_proxies": list,
+        "audit_syslog_host": type(None),
+        "thumbnails": str,
+        "warnings": list,
+    },
     "partitions": list,
 }
 PARTITION_SHAPE = {

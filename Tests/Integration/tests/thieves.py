@@ -218,6 +218,9 @@ def warned(context):
         browser.post("account", do="beginAuthenticator")
         _set_up(browser)
         node.cli("user", "rescue", "anna")
+    # The rescue logged out every device, so the user reads the notices after the next login.
+    node.cli("user", "reset-password", "anna", input=PASSWORD + "\n")
+    with Client.login(node.port, "anna", PASSWORD) as anna:
         since, told = "", ""
         while not all(words in told for words in ("an old copy", "app was set up", "took the second factors")):
             answer = anna.get(f"/_matrix/client/v3/sync?timeout=3000{since}")

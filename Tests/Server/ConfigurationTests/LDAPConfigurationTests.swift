@@ -52,14 +52,15 @@ struct LDAPConfigurationTests {
         }
     }
 
-    @Test("What does not go together is named, where there is a directory at all")
+    @Test("Settings that are incomplete or that contradict each other are rejected")
     func together() {
-        #expect(complaints("bind_dn: \"cn=a\"") == [])
+        #expect(complaints("bind_dn: \"cn=a\"").count == 1)
         #expect(complaints("addresses: [\"ldaps://a\"]").count == 1)
         #expect(complaints("bind_dn: \"cn=a\", \(enough): [\"ldaps://a\"]").count == 1)
         #expect(complaints("bind_dn: \"cn=a\", bind_password: b, \(enough): [\"ldaps://a\"]") == [])
         #expect(complaints("filter: \"objectClass=person\"").count == 1)
         #expect(complaints("name_attribute: \"uid)(uid\"").count == 1)
-        #expect(complaints("bind_password: b, bind_password_file: /nowhere").count == 1)
+        let both = "bind_password: b, bind_password_file: /nowhere"
+        #expect(complaints("bind_dn: \"cn=a\", \(both), \(enough): [\"ldaps://a\"]").count == 1)
     }
 }

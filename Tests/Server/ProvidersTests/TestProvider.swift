@@ -72,7 +72,7 @@ final class TestProvider: Sendable {
             case ".well-known/openid-configuration": return (200, state.metadata)
             case "keys": return (200, ["keys": .array(state.keys)])
             case "token":
-                let items = request.formItems.map { ($0.name, $0.value) }
+                let items = ((try? request.formItems) ?? []).map { ($0.name, $0.value) }
                 state.forms.append(Dictionary(items) { $1 })
                 return state.tokens
             case "person": return (200, state.person)

@@ -40,6 +40,8 @@ extension PartitionReplica {
             visible: visible
         )
         decider.random.stir(moment.entropy)
+        commandObserver?(command)
+        defer { commandObserver?(nil) }
         switch try decider.decide(command, context) {
         case .rejected(let error):
             // Nobody else has to agree to a refusal: it must not rest on rows that others have left behind.

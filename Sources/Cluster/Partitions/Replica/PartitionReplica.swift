@@ -15,6 +15,8 @@ package struct PartitionReplica: Sendable {
     package var decider: Decider
     package var folder: RowFolder
     var clock: HybridClock
+    /// See `ReplicaMaker.commandObserver`.
+    var commandObserver: ReplicaMaker.CommandObserver?
     /// To campaign once everything that is known to be committed is applied.
     private var candidacy = Candidacy.none
     /// The term this replica leads in, as far as it has taken note.

@@ -21,6 +21,11 @@ package struct ReplicaMaker: Sendable {
     package var hasPeers = false
     /// Of every replica but for its ID and seed.
     package var raft = RaftSettings(id: .none, seed: 0)
+    /// Called with a command before a replica executes it, and with nil afterwards. The watchdog
+    /// uses this to report which command stalled the node.
+    package var commandObserver: CommandObserver?
+
+    package typealias CommandObserver = @Sendable (Command?) -> Void
 
     package init(
         map: PartitionMap,
@@ -65,6 +70,7 @@ package struct ReplicaMaker: Sendable {
             applied: applied.index,
             membersKnownFrom: hasPeers ? log.lastIndex : .zero
         )
+        replica.commandObserver = commandObserver
         replica.goOnApplying()
         return replica
     }

@@ -32,6 +32,12 @@ extension Command.Action {
             return AuditAct("account.register", actor: command.userID, details: [provider])
         case .changePassword(let command):
             return command.isRenewal ? nil : AuditAct("account.password", actor: command.userID)
+        case .revokeCredentials(let command):
+            guard command.passwordHash == nil else {
+                return AuditAct("account.password", actor: command.userID)
+            }
+            let everywhere = AuditDetail("everywhere", "true")
+            return AuditAct("logout", actor: command.userID, details: [everywhere])
         case .removeDevices(let command):
             let which = AuditDetail("everywhere", String(command.deviceIDs.isEmpty))
             return AuditAct("logout", actor: command.userID, details: [which])
@@ -57,9 +63,8 @@ extension FactorChange {
         case .useRecoveryCode: "recovery code used"
         case .addAppPassword: "app password added"
         case .removeAppPassword: "app password removed"
-        case .link(let identity): "linked at \(identity.provider)"
+        case .link(let identity, _): "linked at \(identity.provider)"
         case .unlink(let identity): "unlinked at \(identity.provider)"
-        case .clear: "all factors removed"
         case .useAuthenticator, .usePasskey, .useAppPassword, .approve: nil
         }
     }
@@ -87,8 +92,18 @@ extension CreateAccount {
 
 extension ChangePassword {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
-        let change = passwordHash.isEmpty ? "password removed" : "password set"
-        return [AuditDetail("change", change + (logsOutOthers ? ", devices logged out" : ""))]
+        [AuditDetail("change", "password set")]
+    }
+}
+
+extension RevokeCredentials {
+    package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
+        let changes = [
+            passwordHash.map { $0.isEmpty ? "password removed" : "password set" },
+            "sessions and app passwords revoked",
+            resetsFactors ? "second factors and user-added links removed" : nil,
+        ]
+        return [AuditDetail("change", changes.compactMap { $0 }.joined(separator: ", "))]
     }
 }
 

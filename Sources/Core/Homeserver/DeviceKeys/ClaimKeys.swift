@@ -16,12 +16,16 @@ package struct ClaimKeys: CommandPayload {
     package var userID: String
     /// Each device once.
     package var wishes: [Wish]
-    package init(userID: String, wishes: [Wish]) {
+    /// The user who claims the keys.
+    package var claimant: String?
+    package init(userID: String, wishes: [Wish], claimant: String? = nil) {
         self.userID = userID
         self.wishes = wishes
+        self.claimant = claimant
     }
 
     package static var kind: UInt8 { 35 }
+    package static var version: UInt8 { 2 }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
@@ -30,9 +34,15 @@ package struct ClaimKeys: CommandPayload {
             writer.string(wish.deviceID)
             writer.string(wish.algorithm)
         }
+        writer.optional(claimant)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
+        try self.init(from: &reader, version: 1)
+        claimant = try reader.optionalString()
+    }
+
+    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         userID = try reader.string()
         wishes = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
             Wish(deviceID: try reader.string(), algorithm: try reader.string())

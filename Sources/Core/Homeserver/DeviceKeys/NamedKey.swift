@@ -11,7 +11,9 @@ package struct NamedKey: Hashable, Sendable {
     }
 
     package var algorithm: String { Self.algorithm(of: name) }
-    package static func algorithm(of name: String) -> String { String(name.prefix { $0 != ":" }) }
+    package static func algorithm(of name: String) -> String {
+        String(decoding: name.utf8.prefix { $0 != UInt8(ascii: ":") }, as: UTF8.self)
+    }
 
     func encode(into writer: inout ByteWriter) {
         writer.string(name)

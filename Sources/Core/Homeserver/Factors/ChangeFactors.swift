@@ -41,19 +41,14 @@ package struct ChangeFactors: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
-            let binding = ItemBinding.factors(userID)
-            var factors = Factors()
-            if let sealed = try decider.rows.sealedFactors(of: userID) {
-                // What cannot be read here concerns this account alone, and is not taken for nothing.
-                guard let bytes = try? ItemSealer.open(sealed, for: binding, with: key),
-                    let known = try? Factors(versioned: bytes[...])
-                else { return .rejected(.unreadableFactors) }
-                factors = known
+            guard var factors = try decider.factors(of: userID, key) else {
+                return .rejected(.unreadableFactors)
             }
             let linked = factors.identities
             var gone: Set<String> = []
             for change in changes {
-                for password in factors.appPasswords where change.removes(password) {
+                for password in factors.appPasswords
+                where change == .removeAppPassword(password.mac) {
                     gone.formUnion(password.devices)
                 }
                 if let refusal = change.apply(to: &factors, at: context.wallMilliseconds) {
@@ -66,8 +61,7 @@ package struct ChangeFactors: CommandPayload {
                     !there.contains($0) && $0 != device?.deviceID
                 }
             }
-            let sealed = decider.seal(factors.withVersion(), binding, key)
-            let set = Fact.factorsSet(FactorsSet(userID: userID, sealed: sealed))
+            let set = decider.store(factors, of: userID, key)
             var removed = try decider.remove(gone.filter(there.contains).sorted(), of: userID)
             // Whoever came in by a link may still have a page open.
             if !Set(linked).isSubset(of: factors.identities) {
@@ -81,18 +75,23 @@ package struct ChangeFactors: CommandPayload {
     }
 }
 
-extension FactorChange {
-    fileprivate func removes(_ password: Factors.AppPassword) -> Bool {
-        switch self {
-        case .removeAppPassword(let mac): password.mac == mac
-        case .clear: true
-        default: false
-        }
+extension Decider {
+    /// Returns an account's factors, or nil if they are stored but cannot be decrypted or decoded.
+    func factors(of userID: String, _ key: UserKey) throws -> Factors? {
+        guard let sealed = try rows.sealedFactors(of: userID) else { return Factors() }
+        let bytes = try? ItemSealer.open(sealed, for: .factors(userID), with: key)
+        return bytes.flatMap { try? Factors(versioned: $0[...]) }
+    }
+
+    /// Returns the fact that replaces an account's factors.
+    mutating func store(_ factors: Factors, of userID: String, _ key: UserKey) -> Fact {
+        let sealed = seal(factors.withVersion(), .factors(userID), key)
+        return .factorsSet(FactorsSet(userID: userID, sealed: sealed))
     }
 }
 
 extension MatrixError {
-    fileprivate static let unreadableFactors = MatrixError(
+    static let unreadableFactors = MatrixError(
         .unknown,
         "What this account is opened by cannot be read here: its row is damaged, or of a newer release",
         status: 500

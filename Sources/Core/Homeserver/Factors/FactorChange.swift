@@ -19,11 +19,10 @@ package enum FactorChange: Sendable, Hashable {
     /// Logs out what it logged in.
     case removeAppPassword([UInt8])
     case useAppPassword([UInt8], device: String)
-    case link(ForeignIdentity)
+    /// Adds a provider link. An administrator's rescue or reset removes it again if `byUser` is set.
+    case link(ForeignIdentity, byUser: Bool)
     case unlink(ForeignIdentity)
     case approve(ExpiringName)
-    /// For who lost all of them: a login asks for no second factor any more. What app passwords logged in is logged out.
-    case clear
 
     /// Says why not, where it cannot be.
     func apply(to factors: inout Factors, at now: UInt64) -> MatrixError? {
@@ -86,24 +85,21 @@ package enum FactorChange: Sendable, Hashable {
                 factors.appPasswords[other].devices.removeAll { $0 == device }
             }
             factors.appPasswords[place].devices.append(device)
-        case .link(let new):
+        case .link(let new, let byUser):
             guard !factors.identities.contains(new) else { return nil }
             let count = factors.identities.count
             if let error = full(count, Factors.identitiesMax, "linked accounts") { return error }
             factors.identities.append(new)
-        case .unlink(let old): factors.identities.removeAll { $0 == old }
+            if byUser { factors.userLinks.append(new) }
+        case .unlink(let old):
+            factors.identities.removeAll { $0 == old }
+            factors.userLinks.removeAll { $0 == old }
         case .approve(let new):
             factors.approvals = factors.approvals.alive(at: now).filter { $0.name != new.name }
             guard factors.approvals.count < Command.factorNamesMax else {
                 return .limitExceeded(retryAfterMilliseconds: 60_000)
             }
             factors.approvals.append(new)
-        case .clear:
-            factors.authenticator = nil
-            factors.passkeys = []
-            factors.recoveryCodes = []
-            factors.appPasswords = []
-            factors.approvals = []
         }
         return nil
     }
@@ -147,8 +143,8 @@ package enum FactorChange: Sendable, Hashable {
             writer.u8(11)
             writer.blob(mac)
             writer.string(device)
-        case .link(let identity):
-            writer.u8(12)
+        case .link(let identity, let byUser):
+            writer.u8(byUser ? 16 : 12)
             identity.encode(into: &writer)
         case .unlink(let identity):
             writer.u8(13)
@@ -156,7 +152,6 @@ package enum FactorChange: Sendable, Hashable {
         case .approve(let new):
             writer.u8(14)
             new.encode(into: &writer)
-        case .clear: writer.u8(15)
         }
     }
 
@@ -182,10 +177,10 @@ package enum FactorChange: Sendable, Hashable {
         case 10: self = .removeAppPassword(Array(try reader.blob()))
         case 11:
             self = .useAppPassword(Array(try reader.blob()), device: try reader.string())
-        case 12: self = .link(try ForeignIdentity(from: &reader))
+        case 12: self = .link(try ForeignIdentity(from: &reader), byUser: false)
         case 13: self = .unlink(try ForeignIdentity(from: &reader))
         case 14: self = .approve(try ExpiringName(from: &reader))
-        case 15: self = .clear
+        case 16: self = .link(try ForeignIdentity(from: &reader), byUser: true)
         case let other: throw .unknownKind(UInt64(other))
         }
     }

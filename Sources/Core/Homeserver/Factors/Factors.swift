@@ -14,6 +14,12 @@ package struct Factors: Versioned {
     package var recoveryCodes: [[UInt8]] = []
     package var appPasswords: [AppPassword] = []
     package var identities: [ForeignIdentity] = []
+    /// The subset of `identities` that was linked on the account page, and therefore possibly by an
+    /// intruder. The other identities created the account or were linked by an administrator.
+    package var userLinks: [ForeignIdentity] = []
+    /// How often `RevokeCredentials` has run for the account. Unlike `passwordVersion`, this count
+    /// does not change with a routine logout at a provider.
+    package var revocationCount: UInt64 = 0
     /// Questions that a passkey has answered, and that would still hold.
     package var answered: [ExpiringName] = []
     /// What the user has approved of for a while, such as to replace their cross-signing keys.
@@ -84,6 +90,8 @@ package struct Factors: Versioned {
 
     // MARK: As bytes
 
+    package static var version: UInt8 { 2 }
+
     package func encode(into writer: inout ByteWriter) {
         writer.bool(authenticator != nil)
         if let authenticator {
@@ -99,9 +107,20 @@ package struct Factors: Versioned {
         for identity in identities { identity.encode(into: &writer) }
         writer.names(answered)
         writer.names(approvals)
+        writer.varint(userLinks.count)
+        for identity in userLinks { identity.encode(into: &writer) }
+        writer.varint(revocationCount)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
+        try self.init(from: &reader, version: 1)
+        userLinks = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
+            try ForeignIdentity(from: &reader)
+        }
+        revocationCount = try reader.varint()
+    }
+
+    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         if try reader.bool() {
             authenticator = Authenticator(
                 secret: Array(try reader.blob()),
@@ -121,6 +140,8 @@ package struct Factors: Versioned {
         }
         answered = try reader.names()
         approvals = try reader.names()
+        // Version 1 did not record who added a link, so none of its links is trusted.
+        userLinks = identities
     }
 }
 

@@ -35,8 +35,7 @@ package struct CreateForeignAccount: CommandPayload {
         try decider.beginAccount(userID, displayName: displayName, context) { decider, key in
             var factors = Factors()
             factors.identities = [identity]
-            let sealed = decider.seal(factors.withVersion(), .factors(userID), key)
-            return [.factorsSet(FactorsSet(userID: userID, sealed: sealed))]
+            return [decider.store(factors, of: userID, key)]
         }
     }
 }

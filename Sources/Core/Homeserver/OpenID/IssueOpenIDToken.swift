@@ -30,7 +30,8 @@ package struct IssueOpenIDToken: CommandPayload {
     }
 
     /// One for all users, since it changes rows of others.
-    package var scopes: [String] { ["OpenID tokens"] }
+    static let scope = "OpenID tokens"
+    package var scopes: [String] { [Self.scope] }
 
     package func decide(
         in decider: inout Decider,

@@ -35,7 +35,8 @@ package struct SetPusher: CommandPayload {
         content = Array(try reader.blob())
     }
 
-    package var scopes: [String] { ["pushers\u{0}" + userID] }
+    static func scope(of user: String) -> String { "pushers\u{0}" + user }
+    package var scopes: [String] { [Self.scope(of: userID)] }
     package var relieves: Bool { content.isEmpty }
     package var bytesRecorded: Int { content.count + Command.bytesAround }
 

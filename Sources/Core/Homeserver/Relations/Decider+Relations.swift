@@ -8,18 +8,23 @@ struct Annotation: Hashable, Sendable {
     var target: String
     var sender: String
     var type: String
-    var key: String
+    /// UTF-8, so that a comparison does not normalize the text.
+    var key: ArraySlice<UInt8>
+
+    /// The maximum length of `key`. Clients send one emoji, a short text or an `mxc://` URI.
+    static let keyByteLimit = 1_024
 
     /// Nil for what is none, or has no key.
     init?(_ relation: Relation?, type: String, by sender: String, content: [UInt8]) {
         guard let relation, relation.kind == Relation.annotation,
             let content = try? JSONDocument(parsing: content).root,
-            let key = content["m.relates_to"]?["key"]?.string
+            let key = content["m.relates_to"]?["key"]?.stringBytes
         else { return nil }
         target = relation.eventID
         self.sender = sender
         self.type = type
-        self.key = key
+        // A slice of the content would keep the whole event in memory.
+        self.key = Array(key)[...]
     }
 }
 
@@ -47,6 +52,11 @@ extension Decider {
                     content: draft.content
                 )
             else { return nil }
+            guard annotation.key.count <= Annotation.keyByteLimit else {
+                return .rejected(
+                    .tooLarge("A reaction key has at most \(Annotation.keyByteLimit) bytes")
+                )
+            }
             return try refusal(of: annotation, in: head)
         default: return nil
         }
@@ -101,6 +111,7 @@ extension Decider {
             let target = try rows.location(of: annotation.target), target.room == room.number
         else { return [] }
         var found: [StoredEvent] = []
+        var rowsLeft = 64
         try rows.relations(
             to: target.position,
             Relation.annotation,
@@ -112,7 +123,9 @@ extension Decider {
             {
                 found.append(event)
             }
-            return found.count < 32
+            // Annotations of other event types are read too, so they also need a limit.
+            rowsLeft -= 1
+            return found.count < 32 && rowsLeft > 0
         }
         return found
     }

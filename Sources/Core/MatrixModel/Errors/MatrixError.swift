@@ -101,7 +101,8 @@ extension MatrixError {
     package init(_ error: JSONError) {
         switch error {
         case .tooLarge: self.init(.tooLarge, error.description)
-        case .tooDeep, .tooManyValues, .duplicateKey, .notCanonical, .notAnObject, .loneSurrogate:
+        case .tooDeep, .tooManyValues, .duplicateKey, .notCanonical, .notAnObject, .loneSurrogate,
+            .tooManyCombiningMarks:
             self.init(.badJSON, error.description)
         case .truncated, .unexpectedByte, .invalidUTF8, .controlCharacter, .invalidEscape,
             .invalidNumber, .trailingBytes:

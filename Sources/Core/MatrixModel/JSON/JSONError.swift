@@ -1,3 +1,5 @@
+import Primitives
+
 /// Why bytes are not acceptable JSON. Offsets count bytes from the start of the input.
 package enum JSONError: Error, Hashable, Sendable {
     case tooLarge(limit: Int)
@@ -9,6 +11,8 @@ package enum JSONError: Error, Hashable, Sendable {
     case controlCharacter(at: Int)
     case invalidEscape(at: Int)
     case loneSurrogate(at: Int)
+    /// The string that starts at the offset exceeds `CombiningMarks.runLimit`.
+    case tooManyCombiningMarks(at: Int)
     case invalidNumber(at: Int)
     case duplicateKey(at: Int)
     case trailingBytes(at: Int)
@@ -30,6 +34,8 @@ extension JSONError: CustomStringConvertible {
         case .controlCharacter(let offset): "unescaped control character at byte \(offset)"
         case .invalidEscape(let offset): "invalid escape at byte \(offset)"
         case .loneSurrogate(let offset): "unpaired surrogate at byte \(offset)"
+        case .tooManyCombiningMarks(let offset):
+            "the string at byte \(offset) contains \(CombiningMarks.violation)"
         case .invalidNumber(let offset): "invalid number at byte \(offset)"
         case .duplicateKey(let offset): "duplicate key at byte \(offset)"
         case .trailingBytes(let offset): "bytes after the end of the JSON, at \(offset)"
@@ -48,6 +54,8 @@ package struct JSONLimits: Hashable, Sendable {
     package var depth: Int
     /// Most values, keys included.
     package var values: Int
+    /// Whether strings and keys must respect `CombiningMarks.runLimit`. Only `stored` disables this.
+    private(set) var limitsCombiningMarks = true
 
     package init(bytes: Int = 1 << 20, depth: Int = 64, values: Int = 250_000) {
         self.bytes = bytes
@@ -66,9 +74,9 @@ package struct JSONLimits: Hashable, Sendable {
     /// For what was checked when it came in. Twice as deep and far larger than what is accepted,
     /// for what is stored wraps it (rules in rule sets, tags in lists, content in events): it must
     /// always be read again.
-    package static let stored = JSONLimits(
-        bytes: 1 << 26,
-        depth: 2 * acceptedDepthMax,
-        values: 1 << 24
-    )
+    package static let stored: JSONLimits = {
+        var limits = JSONLimits(bytes: 1 << 26, depth: 2 * acceptedDepthMax, values: 1 << 24)
+        limits.limitsCombiningMarks = false
+        return limits
+    }()
 }

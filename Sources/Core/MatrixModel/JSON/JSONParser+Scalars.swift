@@ -1,3 +1,5 @@
+import Primitives
+
 extension JSONParser {
     /// A string from its opening quote on. Eight bytes at a time until something needs a look.
     mutating func string(_ bytes: Span<UInt8>) throws(JSONError) {
@@ -7,6 +9,7 @@ extension JSONParser {
         var cursor = start
         var escaped = false
         var regular = true
+        var isASCII = true
         scan: while true {
             while cursor + 8 <= count {
                 let word = raw.unsafeLoadUnaligned(fromByteOffset: cursor, as: UInt64.self)
@@ -25,17 +28,31 @@ extension JSONParser {
                 cursor = try afterEscape(bytes, at: cursor, &regular)
             case 0..<0x20: throw .controlCharacter(at: cursor)
             case 0x80...:
+                isASCII = false
                 repeat {
                     cursor = try afterScalar(bytes, at: cursor)
                 } while cursor < count && bytes[cursor] >= 0x80
             default: cursor += 1
             }
         }
+        // An escape that encodes a combining mark is never canonical, so it clears `regular`.
+        if !isASCII || !regular { try checkCombiningMarks(in: start..<cursor, of: raw) }
         position = cursor + 1
         if !regular { irregularities += 1 }
         var flags: JSONNode.Flags = regular ? .canonical : []
         if escaped { flags.insert(.escaped) }
         try append(.string, from: start, to: cursor, flags)
+    }
+
+    private func checkCombiningMarks(in string: Range<Int>, of raw: RawSpan) throws(JSONError) {
+        guard limits.limitsCombiningMarks, string.count >= CombiningMarks.shortestViolation else {
+            return
+        }
+        var text: [UInt8] = []
+        raw.unescape(string, into: &text)
+        if CombiningMarks.exceedLimit(in: text[...]) {
+            throw .tooManyCombiningMarks(at: string.lowerBound)
+        }
     }
 
     /// Checks one multi-byte UTF-8 sequence (RFC 3629: no overlong forms, no surrogates).

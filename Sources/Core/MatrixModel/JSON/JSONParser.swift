@@ -7,7 +7,7 @@ struct JSONParser {
     /// Grows with each thing that canonical JSON would write otherwise. A container at whose end
     /// it stands where it stood at the start is canonical as it is.
     var irregularities = 0
-    private let limits: JSONLimits
+    let limits: JSONLimits
 
     init(limits: JSONLimits, expecting byteCount: Int) {
         self.limits = limits

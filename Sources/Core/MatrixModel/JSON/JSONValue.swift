@@ -91,6 +91,25 @@ extension JSONValue {
             self = .object(all)
         }
     }
+
+    /// Sets several members in linear time. Calling the subscript in a loop takes quadratic time.
+    ///
+    /// A member replaces an existing one with the same key in place, and is appended otherwise.
+    package mutating func merge(_ updates: some Sequence<Member>) {
+        var all = members ?? []
+        var indices: [[UInt8]: Int] = [:]
+        for (index, member) in all.enumerated() { indices[Array(member.key.utf8)] = index }
+        for update in updates {
+            let key = Array(update.key.utf8)
+            if let index = indices[key] {
+                all[index] = update
+            } else {
+                indices[key] = all.count
+                all.append(update)
+            }
+        }
+        self = .object(all)
+    }
 }
 
 extension JSONValue: ExpressibleByStringLiteral, ExpressibleByIntegerLiteral,

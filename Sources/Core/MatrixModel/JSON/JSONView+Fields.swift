@@ -77,3 +77,16 @@ extension MatrixError {
         }
     }
 }
+
+extension MatrixIdentifier {
+    /// Parses an identifier that a client supplied.
+    ///
+    /// - Parameter field: The request field that contains `text`, for the error message.
+    /// - Throws: `M_INVALID_PARAM` if `text` violates the grammar or is longer than 255 bytes.
+    package static func parse(_ text: String, in field: String) throws(MatrixError) -> Self {
+        guard let identifier = Self(text) else {
+            throw .invalidParam("\(field) contains an identifier that is malformed or too long")
+        }
+        return identifier
+    }
+}

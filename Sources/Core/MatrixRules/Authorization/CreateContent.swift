@@ -8,6 +8,7 @@ package struct CreateContent: Equatable, Sendable {
     package let creator: UserID
     /// Creators beside the sender. Empty before room version 12, where the key means nothing.
     package let additionalCreators: [UserID]
+    private let additionalCreatorSet: Set<UserID>
     /// `m.federate`. When false, only users of the creator's server may take part.
     package let isFederated: Bool
     /// `type`, such as `m.space`.
@@ -28,6 +29,7 @@ package struct CreateContent: Equatable, Sendable {
         self.sender = sender
         self.creator = creator ?? sender
         self.additionalCreators = version.creatorsAreAboveLevels ? additionalCreators : []
+        additionalCreatorSet = Set(self.additionalCreators)
         self.isFederated = isFederated
         self.roomType = roomType
         self.predecessor = predecessor
@@ -35,7 +37,7 @@ package struct CreateContent: Equatable, Sendable {
 
     /// Whether the user created the room or was named beside its creator.
     package func isCreator(_ user: UserID) -> Bool {
-        user == creator || additionalCreators.contains(user)
+        user == creator || additionalCreatorSet.contains(user)
     }
 
     package func hasInfinitePower(_ user: UserID) -> Bool {
@@ -60,11 +62,12 @@ extension CreateContent {
         var creators: [UserID] = []
         if version.creatorsAreAboveLevels, let list = content?["additional_creators"] {
             guard list.isArray else { throw .createAdditionalCreators }
+            var seen: Set = [sender]
             for entry in list.elements {
                 guard let text = entry.string, let user = UserID(text) else {
                     throw .createAdditionalCreators
                 }
-                if user != sender, !creators.contains(user) { creators.append(user) }
+                if seen.insert(user).inserted { creators.append(user) }
             }
         }
         self.init(

@@ -52,9 +52,10 @@ extension JoinRules {
         let rule = content?["join_rule"]?.string.flatMap { JoinRule(rawValue: $0) }
         var rooms: [RoomID] = []
         if rule?.isRestricted == true, let allow = content?["allow"]?.elements {
+            var seen: Set<RoomID> = []
             for entry in allow where entry["type"]?.isString("m.room_membership") == true {
                 if let room = entry["room_id"]?.string.flatMap({ RoomID($0) }),
-                    !rooms.contains(room)
+                    seen.insert(room).inserted
                 {
                     rooms.append(room)
                 }

@@ -85,9 +85,7 @@ package enum RoomPreset: String, Hashable, Sendable, CaseIterable {
             "users": .object(users),
             "users_default": 0,
         ]
-        for member in JSONView.members(of: override) {
-            content[member.key] = JSONValue(member.value)
-        }
+        content.merge(override.flatMap { JSONValue($0).members } ?? [])
         return content.serialized()
     }
 

@@ -65,6 +65,7 @@ extension RoleAdministration {
     /// From here on it cannot be taken back. `carryOut` follows.
     /// - Parameter shown: what the actor believes it to be.
     package func approve(_ waiting: WaitingErasure, of shown: String) async throws {
+        try MatrixError.checkKey(shown, "The subject of an erasure")
         let row = waiting.row
         let subject = try await subject(of: row)
         let own = try await require(row.action, on: subject).holder

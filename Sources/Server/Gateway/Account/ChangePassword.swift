@@ -14,8 +14,10 @@ extension Endpoint {
         if let password { try call.settings.checkNewPassword(password) }
         let logsOutOthers = try body.flag("logout_devices") ?? true
         // The same for who repeats the request with its session.
-        let command = try body.object("auth")?.text("session").map { session in
-            CommandID(of: Array("\(call.user) \(call.request.path) \(session)".utf8))
+        let command = try body.object("auth")?.text("session").flatMap { session in
+            // An empty ID means no session. It would make every later change look like a retry.
+            session.isEmpty
+                ? nil : CommandID(of: Array("\(call.user) \(call.request.path) \(session)".utf8))
         }
         let account: AccountView
         do {
@@ -31,18 +33,36 @@ extension Endpoint {
         let hash = try await call.gateway.passwords.hash(password, from: call.site)
         let hasOthers = try account.deviceIDs().count > 1
         try await call.perform(
-            .changePassword(
-                ChangePassword(
-                    userID: call.user,
-                    passwordHash: hash,
-                    logsOutOthers: logsOutOthers,
-                    keeping: call.session.deviceID
-                )
+            .passwordChange(
+                of: call.user,
+                to: hash,
+                revoking: logsOutOthers,
+                keeping: call.session.deviceID
             ),
             confirmedBy: account,
             as: command
         )
         if hasOthers { call.tell(call.user, .passwordChanged) }
         return .empty
+    }
+}
+
+extension Command.Action {
+    /// The command for a password change that the account's own user makes.
+    ///
+    /// - Parameters:
+    ///   - revoking: False if the user opted out of logging out other devices.
+    ///   - device: The calling device, which stays logged in.
+    static func passwordChange(
+        of user: String,
+        to hash: String,
+        revoking: Bool,
+        keeping device: String? = nil
+    ) -> Self {
+        revoking
+            ? .revokeCredentials(
+                RevokeCredentials(userID: user, passwordHash: hash, keptDevice: device)
+            )
+            : .changePassword(ChangePassword(userID: user, passwordHash: hash))
     }
 }

@@ -21,7 +21,7 @@ extension AccountAdministration {
         guard try await gateway.account(user) == nil else {
             throw MatrixError(.userInUse, "There is a user \(user) already")
         }
-        return try link(
+        return try await link(
             PersonalLink(
                 kind: .invitation,
                 userID: user,
@@ -33,28 +33,18 @@ extension AccountAdministration {
         )
     }
 
-    /// Takes password and second factors of somebody who lost them away, and returns a link by which they choose a new
-    /// password, once and within an hour. Nil where no link leads to this server: then they need a password.
+    /// Removes an account's password and revokes its other credentials, as `resetCredentials` does.
+    ///
+    /// - Returns: A single-use link, valid for one hour, at which the user sets a new password. Returns
+    ///   nil if the server has no login page; the caller must then set a password.
     package func rescue(_ name: String, by maker: String? = nil) async throws -> String? {
         let account = try await find(name)
         guard !account.isDeactivated else { throw MatrixError.notFound("This account is closed") }
-        let partition = gateway.node.map.partition(of: account.userID)
-        // The password first: whoever has stolen it would get in by that alone.
-        let void = ChangePassword(
-            userID: account.userID,
-            passwordHash: "",
-            logsOutOthers: false,
-            keeping: nil
-        )
-        _ = try await gateway.perform(.changePassword(void), in: partition)
-        _ = try await gateway.perform(
-            .changeFactors(ChangeFactors(of: account.userID, [.clear])),
-            in: partition
-        )
+        try await resetCredentials(of: account, passwordHash: "")
         gateway.tell(account.userID, .rescued)
         guard gateway.settings.oauth != nil else { return nil }
         let rescued = try await find(name)
-        return try link(
+        return try await link(
             PersonalLink(
                 kind: .rescue,
                 userID: rescued.userID,
@@ -82,7 +72,9 @@ extension AccountAdministration {
         _ subject: String,
         _ isLinked: Bool
     ) async throws -> AccountView {
-        let user = try await find(name).userID
+        let account = try await find(name)
+        let user = account.userID
+        try MatrixError.checkKey(provider, "A provider name")
         let providers =
             gateway.providers.providers.map(\.id)
             + (gateway.directory == nil ? [] : [ForeignIdentity.directory])
@@ -97,6 +89,13 @@ extension AccountAdministration {
         }
         var identity = ForeignIdentity(provider: provider, subject: person.subject)
         if isLinked, identity.isOfDirectory { identity = try await known(identity) }
+        // Without this check, a mistyped subject would appear to remove an intruder's link.
+        let liftsLock = identity.isOfDirectory && account.locks.contains(.byDirectory)
+        guard try isLinked || liftsLock || account.factors().identities.contains(identity) else {
+            throw MatrixError.notFound(
+                "\(user) has no such linked identity. Run `warbler user show` to list them."
+            )
+        }
         let change: (FactorChange) async throws -> Void = { [gateway] change in
             _ = try await gateway.perform(
                 .changeFactors(ChangeFactors(of: user, [change])),
@@ -105,7 +104,7 @@ extension AccountAdministration {
         }
         do {
             if isLinked {
-                try await gateway.link(identity, to: user, by: change)
+                try await gateway.link(identity, to: user, byUser: false, by: change)
             } else {
                 try await gateway.unlink(identity, from: user, by: change)
                 // What the directory says is nothing to them any more.
@@ -138,11 +137,15 @@ extension AccountAdministration {
     private func link(
         _ link: PersonalLink,
         for milliseconds: UInt64
-    ) throws(MatrixError) -> String {
+    ) async throws -> String {
         guard let oauth = gateway.settings.oauth else {
-            throw .invalidParam(
+            throw MatrixError.invalidParam(
                 "Links lead to the login page, which needs `server.public_base_url`: an https address"
             )
+        }
+        var link = link
+        if let maker = link.maker {
+            link.makerRevocations = try await find(maker).factors().revocationCount
         }
         let text = link.sealed(
             by: gateway.oauth.links,

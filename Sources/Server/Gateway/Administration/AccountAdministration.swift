@@ -37,6 +37,7 @@ package struct AccountAdministration: Sendable {
         isAdministrator: Bool = false
     ) async throws -> String {
         let user = try userID(name)
+        try gateway.settings.checkProfile(displayName: displayName)
         let partition = gateway.node.map.partition(of: user)
         _ = try await gateway.perform(
             .createAccount(
@@ -58,41 +59,37 @@ package struct AccountAdministration: Sendable {
         return user
     }
 
-    /// Sets a password and logs every device out, unless told otherwise. Returns the user ID.
-    package func resetPassword(
-        of name: String,
-        to password: String,
-        logsOut: Bool = true
-    ) async throws -> String {
+    /// Sets a password and revokes the account's other credentials. Returns the user ID.
+    package func resetPassword(of name: String, to password: String) async throws -> String {
         let account = try await find(name)
         try gateway.settings.checkNewPassword(password)
         let isInUse = try !account.deviceIDs().isEmpty
         let hash = try await gateway.passwords.hash(password, from: "the operator")
-        _ = try await gateway.perform(
-            .changePassword(
-                ChangePassword(
-                    userID: account.userID,
-                    passwordHash: hash,
-                    logsOutOthers: logsOut,
-                    keeping: nil
-                )
-            ),
-            in: gateway.node.map.partition(of: account.userID)
-        )
-        if logsOut { try await removeAppPasswords(of: account.userID) }
+        try await resetCredentials(of: account, passwordHash: hash)
         if isInUse { gateway.tell(account.userID, .passwordSet) }
         return account.userID
     }
 
-    /// They open the account whatever its password is.
-    private func removeAppPasswords(of user: String) async throws {
-        let all = try await find(user).factors().appPasswords
-        guard !all.isEmpty else { return }
-        let changes = all.map { FactorChange.removeAppPassword($0.mac) }
+    /// Replaces the password and revokes everything else that an intruder could have obtained or
+    /// added, including second factors and the provider links that the user added.
+    func resetCredentials(of account: AccountView, passwordHash: String) async throws {
+        let user = account.userID
+        let revocation = RevokeCredentials(
+            userID: user,
+            passwordHash: passwordHash,
+            resetsFactors: true
+        )
         _ = try await gateway.perform(
-            .changeFactors(ChangeFactors(of: user, changes)),
+            .revokeCredentials(revocation),
             in: gateway.node.map.partition(of: user)
         )
+        // A role that a provider's groups granted ends with the last link to that provider. Roles are
+        // stored in another partition, so this step is separate; a repeated command completes it.
+        let provider = try await gateway.holder(user).row.provider
+        let links = try await find(user).factors().identities
+        if !provider.isEmpty, !links.contains(where: { $0.provider == provider }) {
+            try await gateway.follow(provider, giving: nil, to: user)
+        }
     }
 
     /// Ends an account; with `erase` its key is destroyed and everything it sealed is gone. Returns

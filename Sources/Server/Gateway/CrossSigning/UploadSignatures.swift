@@ -14,23 +14,34 @@ extension Endpoint {
         else {
             throw MatrixError.tooLarge("At most \(AddSignatures.countMax) signed keys at once")
         }
-        let users = body.members.map(\.key)
-        let view = try await call.gateway.reading.latest(users + [call.user])
+        var signatureCount = 0
+        for user in body.members {
+            _ = try UserID.parse(user.key, in: "The body")
+            for object in user.value.members {
+                try MatrixError.checkKey(object.key, "A key ID")
+                signatureCount += object.value["signatures"]?[call.user]?.count ?? 0
+            }
+        }
+        guard signatureCount <= signatureLimit else {
+            throw MatrixError.tooLarge("At most \(signatureLimit) signatures at once")
+        }
+        let view = try await call.gateway.reading.latest(body.members.map(\.key) + [call.user])
         let signer = try Signer(call.user, view)
         var good: [KeySignature] = []
-        var failures: JSONValue = .object([])
+        var failures: [JSONValue.Member] = []
         for user in body.members {
+            var failed: [JSONValue.Member] = []
             for object in user.value.members {
                 do throws(MatrixError) {
                     good += try signer.check(object.value, of: user.key, object.key)
                 } catch {
-                    var all = failures[user.key] ?? .object([])
-                    all[object.key] = [
+                    let failure: JSONValue = [
                         "errcode": .string(error.code.rawValue), "error": .string(error.message),
                     ]
-                    failures[user.key] = all
+                    failed.append(.init(object.key, failure))
                 }
             }
+            if !failed.isEmpty { failures.append(.init(user.key, .object(failed))) }
         }
         guard good.count <= AddSignatures.countMax else {
             throw MatrixError.tooLarge("At most \(AddSignatures.countMax) signatures at once")
@@ -42,9 +53,13 @@ extension Endpoint {
                 in: call.session.partition
             )
         }
-        return Reply(["failures": failures])
+        return Reply(["failures": .object(failures)])
     }
 }
+
+/// The maximum number of the caller's signatures in one request, valid or not. Clients include the
+/// signatures that a key already has, and checking each one parses a stored key.
+private let signatureLimit = 4 * AddSignatures.countMax
 
 /// Somebody who signs keys, with the keys they may do it with.
 private struct Signer {

@@ -34,18 +34,22 @@ extension Call {
         var commands: [ClaimKeys] = []
         var count = 0
         for user in wanted.members {
+            let owner = try UserID.parse(user.key, in: "one_time_keys")
             var wishes: [ClaimKeys.Wish] = []
             for device in user.value.members {
                 guard let algorithm = device.value.string else {
                     throw .badJSON("one_time_keys must name an algorithm for each device")
                 }
-                wishes.append(ClaimKeys.Wish(deviceID: device.key, algorithm: algorithm))
+                try MatrixError.checkKey(algorithm, "An algorithm name")
+                let deviceID = try DeviceID.parse(device.key, in: "one_time_keys")
+                wishes.append(ClaimKeys.Wish(deviceID: deviceID.raw, algorithm: algorithm))
             }
             count += wishes.count
             guard wishes.count <= SendToDevice.messagesMax, count <= devicesMax else {
                 throw .tooLarge("At most \(devicesMax) devices at once")
             }
-            if !wishes.isEmpty { commands.append(ClaimKeys(userID: user.key, wishes: wishes)) }
+            guard !wishes.isEmpty else { continue }
+            commands.append(ClaimKeys(userID: owner.raw, wishes: wishes, claimant: self.user))
         }
         return commands
     }

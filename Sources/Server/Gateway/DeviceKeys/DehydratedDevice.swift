@@ -33,11 +33,11 @@ extension Endpoint {
             data: data,
             published: try call.identityKeys(body, of: id),
             oneTime: try body.namedKeys("one_time_keys"),
-            fallbacks: try body.namedKeys("fallback_keys")
+            fallbacks: try body.fallbackKeys()
         )
         guard !command.published.isEmpty else { throw MatrixError.missingParam("device_keys") }
         try await call.payForSpread()
-        try await call.perform(.setDehydratedDevice(command), in: call.session.partition)
+        try await call.performUnlessRevoked(.setDehydratedDevice(command))
         return Reply(["device_id": .string(id)])
     }
 

@@ -17,7 +17,10 @@ extension Endpoint {
             guard let devices = member.value.strings ?? (member.value.isNull ? [] : nil) else {
                 throw MatrixError.badJSON("device_keys must hold lists of device IDs")
             }
-            users.append((member.key, devices))
+            // Clients pass along member lists unchecked, so one malformed ID must not fail the query.
+            guard let user = UserID(member.key) else { continue }
+            for device in devices { try MatrixError.checkKey(device, "A device ID") }
+            users.append((user.raw, devices))
         }
         let reading = call.gateway.reading
         var found: [(id: String, keys: ReadView.PublicKeys)] = []

@@ -37,6 +37,7 @@ extension Call {
         var commands: [SendToDevice] = []
         var count = 0
         for target in wanted.members {
+            let recipient = try UserID.parse(target.key, in: "messages")
             var messages: [SendToDevice.Message] = []
             for device in target.value.members {
                 guard device.value.isObject else {
@@ -48,7 +49,7 @@ extension Call {
                 }
                 messages.append(
                     SendToDevice.Message(
-                        deviceID: device.key,
+                        deviceID: try DeviceID.parse(device.key, in: "messages").raw,
                         content: Array(device.value.rawBytes)
                     )
                 )
@@ -59,7 +60,7 @@ extension Call {
             }
             guard !messages.isEmpty else { continue }
             commands.append(
-                SendToDevice(sender: user, target: target.key, type: type, messages: messages)
+                SendToDevice(sender: user, target: recipient.raw, type: type, messages: messages)
             )
         }
         return commands

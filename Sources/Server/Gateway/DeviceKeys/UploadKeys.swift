@@ -10,18 +10,12 @@ import Sync
 extension Endpoint {
     static let uploadKeys = Endpoint(.post, "/keys/upload") { call in
         let body = try call.optionalBody()
-        let fallbacks =
-            try body.namedKeys("fallback_keys")
-            + body.namedKeys("org.matrix.msc2732.fallback_keys")
-        guard fallbacks.count <= 2 * UploadKeys.algorithmsMax else {
-            throw MatrixError.tooLarge("There is one fallback key for each algorithm")
-        }
         let command = UploadKeys(
             userID: call.user,
             deviceID: call.session.deviceID,
             published: try call.identityKeys(body, of: call.session.deviceID),
             oneTime: try body.namedKeys("one_time_keys"),
-            fallbacks: fallbacks
+            fallbacks: try body.fallbackKeys()
         )
         if !command.published.isEmpty,
             try await call.latest(call.user).deviceKeys(of: call.user, command.deviceID)
@@ -75,6 +69,15 @@ extension Call {
 }
 
 extension JSONView {
+    /// The fallback keys of an upload, under the stable and the unstable field name.
+    func fallbackKeys() throws(MatrixError) -> [NamedKey] {
+        let keys = try namedKeys("fallback_keys") + namedKeys("org.matrix.msc2732.fallback_keys")
+        guard keys.count <= 2 * UploadKeys.algorithmsMax else {
+            throw .tooLarge("There is one fallback key for each algorithm")
+        }
+        return keys
+    }
+
     /// `{"algorithm:id": key}`
     func namedKeys(_ name: StaticString) throws(MatrixError) -> [NamedKey] {
         guard let keys = try object(name) else { return [] }
@@ -85,7 +88,9 @@ extension JSONView {
         for member in keys.members {
             let key = member.key
             try MatrixError.checkKey(key, "A key's name")
-            guard key.contains(":"), member.value.isObject || member.value.string != nil else {
+            guard key.utf8.contains(UInt8(ascii: ":")),
+                member.value.isObject || member.value.string != nil
+            else {
                 throw .invalidParam("\(name) must hold keys by \"algorithm:id\"")
             }
             guard member.value.rawBytes.count <= keyBytesMax else {

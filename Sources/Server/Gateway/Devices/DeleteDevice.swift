@@ -7,10 +7,11 @@ import MatrixModel
 /// <https://spec.matrix.org/v1.15/client-server-api/#delete_matrixclientv3devicesdeviceid>
 extension Endpoint {
     static let deleteDevice = Endpoint(.delete, "/devices/{deviceId}") { call in
+        let device = try call.deviceID()
         let body = try call.optionalBody()
         let account = try await call.confirm(body)
         try await call.perform(
-            .removeDevices(RemoveDevices(userID: call.user, deviceIDs: [call.path("deviceId")])),
+            .removeDevices(RemoveDevices(userID: call.user, deviceIDs: [device])),
             confirmedBy: account
         )
         return .empty

@@ -14,11 +14,12 @@ extension Endpoint {
         guard devices.count <= 1_000 else {
             throw MatrixError.invalidParam("At most 1,000 devices at once")
         }
+        let unique = Set(try devices.map { try DeviceID.parse($0, in: "devices") })
         let account = try await call.confirm(body)
         // An empty list would mean all of them to the account.
         guard !devices.isEmpty else { return .empty }
         try await call.perform(
-            .removeDevices(RemoveDevices(userID: call.user, deviceIDs: devices)),
+            .removeDevices(RemoveDevices(userID: call.user, deviceIDs: unique.sorted().map(\.raw))),
             confirmedBy: account
         )
         return .empty

@@ -8,7 +8,7 @@ import Reading
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3devicesdeviceid>
 extension Endpoint {
     static let renameDevice = Endpoint(.put, "/devices/{deviceId}") { call in
-        let device = call.path("deviceId")
+        let device = try call.deviceID()
         let name = try call.body().text("display_name")
         guard let name else {
             // Nothing to change, but the device must be there.

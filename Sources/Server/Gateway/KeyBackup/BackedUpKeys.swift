@@ -63,7 +63,11 @@ private let dataBytesMax = 4 << 10
 
 extension Call {
     fileprivate var keyID: BackedUpKeyID {
-        BackedUpKeyID(roomID: path("roomId"), sessionID: path("sessionId"))
+        get throws(MatrixError) {
+            try MatrixError.checkKey(path("roomId"), "A room ID")
+            try MatrixError.checkKey(path("sessionId"), "A session ID")
+            return BackedUpKeyID(roomID: path("roomId"), sessionID: path("sessionId"))
+        }
     }
 
     fileprivate func largeBody() throws(MatrixError) -> JSONView {

@@ -51,8 +51,15 @@ extension Call {
                     "This is no picture that can be made small",
                     status: 400
                 )
-            case .tooLarge: throw MatrixError.tooLarge("This picture is too large to be made small")
+            case .tooLarge:
+                throw MatrixError.tooLarge(
+                    "Cannot create a thumbnail: the image has too many pixels or is too complex."
+                )
             case .overloaded: throw MatrixError.overloaded
+            case .noSandbox:
+                throw MatrixError.notFound(
+                    "Thumbnails are disabled on this server. Download the original file instead."
+                )
             // It was looked at: it begins like a picture that browsers show.
             case .noProgram: small = whole
             }

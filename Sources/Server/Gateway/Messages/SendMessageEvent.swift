@@ -40,7 +40,10 @@ extension Call {
                 content: content.bytes,
                 relation: Relation(of: content.view)
             )
-            if type == "m.room.redaction" { draft.redacts = try content.view.needText("redacts") }
+            if type == "m.room.redaction" {
+                let target = try content.view.needText("redacts")
+                draft.redacts = try EventID.parse(target, in: "redacts").raw
+            }
             return (draft, "send/" + type)
         }
     }

@@ -127,12 +127,14 @@ extension Call {
             }
             try countInvitations(1)
         }
-        return Member(
+        let member = Member(
             userID: target,
             keyID: account.keyID,
             displayName: try content.text("displayname"),
             avatarURL: try content.text("avatar_url")
         )
+        try settings.checkProfile(displayName: member.displayName, avatarURL: member.avatarURL)
+        return member
     }
 
     /// The content with whom the server found to let the caller into a restricted room. What a

@@ -41,9 +41,8 @@ enum AccountNotice: String, Sendable {
         case .useRecoveryCode: (.recoveryCodeUsed, nil)
         case .addAppPassword(let password): (.appPasswordMade, password.name)
         case .removeAppPassword: (.appPasswordRemoved, nil)
-        case .link(let identity): (.accountLinked, identity.provider)
+        case .link(let identity, _): (.accountLinked, identity.provider)
         case .unlink(let identity): (.accountUnlinked, identity.provider)
-        case .clear: (.rescued, nil)
         case .useAuthenticator, .usePasskey, .useAppPassword, .approve: nil
         }
     }

@@ -57,7 +57,8 @@ struct NoticeWords: Sendable {
             "A device of yours was logged out, because somebody used an old copy of its login"
         case .doneOnMachine: "Somebody changed something on one of the server's machines"
         case .erasureAsked: "Somebody asked to erase a person or a room"
-        case .passwordSet: "An administrator gave your account a new password"
+        case .passwordSet:
+            "An administrator gave your account a new password and removed its second factors"
         case .rescued:
             "An administrator took the second factors off your account, and made a link that logs in to it"
         }
@@ -100,7 +101,8 @@ struct NoticeWords: Sendable {
             "Eines Ihrer Geräte wurde abgemeldet, weil jemand eine alte Kopie seiner Anmeldung benutzt hat"
         case .doneOnMachine: "Jemand hat auf einer Maschine des Servers etwas geändert"
         case .erasureAsked: "Jemand hat beantragt, eine Person oder einen Raum zu löschen"
-        case .passwordSet: "Ein Administrator hat Ihrem Konto ein neues Passwort gegeben"
+        case .passwordSet:
+            "Ein Administrator hat Ihrem Konto ein neues Passwort gegeben und die zweiten Faktoren entfernt"
         case .rescued:
             "Ein Administrator hat die zweiten Faktoren Ihres Kontos entfernt und einen Link zum Anmelden erstellt"
         }
@@ -136,7 +138,7 @@ struct NoticeWords: Sendable {
         case .oldTokenUsed: "您的一台设备已被注销，因为有人使用了其登录信息的旧副本"
         case .doneOnMachine: "有人在服务器的一台机器上进行了更改"
         case .erasureAsked: "有人请求抹除某个用户或房间"
-        case .passwordSet: "管理员为您的账户设置了新密码"
+        case .passwordSet: "管理员为您的账户设置了新密码，并移除了第二重验证"
         case .rescued: "管理员移除了您账户的第二重验证，并生成了一个可登录的链接"
         }
     }

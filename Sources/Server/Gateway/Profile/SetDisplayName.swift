@@ -50,3 +50,15 @@ extension Call {
         }
     }
 }
+
+extension GatewaySettings {
+    /// Enforces the size limits of a profile on values that do not come from the profile endpoints.
+    func checkProfile(displayName: String?, avatarURL: String? = nil) throws(MatrixError) {
+        guard displayName?.utf8.count ?? 0 <= limits.displayNameBytes else {
+            throw .invalidParam("A display name has at most \(limits.displayNameBytes) bytes")
+        }
+        guard avatarURL?.utf8.count ?? 0 <= limits.avatarURLBytes else {
+            throw .invalidParam("An avatar URL has at most \(limits.avatarURLBytes) bytes")
+        }
+    }
+}

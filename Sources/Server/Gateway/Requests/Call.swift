@@ -50,6 +50,10 @@ struct Call: Sendable {
         return text
     }
 
+    func deviceID() throws(MatrixError) -> String {
+        try DeviceID.parse(path("deviceId"), in: "The path").raw
+    }
+
     /// The user in the path, who must be the caller.
     func ownUser() throws(MatrixError) -> String {
         guard path("userId") == user else {

@@ -163,6 +163,16 @@ extension Call {
         return try await gateway.perform(command, in: partition)
     }
 
+    /// Performs a command that creates a credential, unless the caller's session is revoked first.
+    ///
+    /// A request can be authenticated just before a revocation and reach the leader just after it.
+    /// Binding the command to the current `passwordVersion` makes the leader reject it in that case.
+    func performUnlessRevoked(_ action: Command.Action) async throws {
+        let account = try await ownAccount()
+        guard try account.device(session.deviceID) != nil else { throw MatrixError.unknownToken() }
+        try await perform(action, confirmedBy: account)
+    }
+
     /// The same where somebody was asked for their password: it is void once they have another one.
     /// - Parameter id: The same for each repetition within one interactive session.
     @discardableResult
@@ -221,7 +231,8 @@ extension Command.Action {
     fileprivate func principal(of user: String) -> String {
         switch self {
         case .changeFactors(let change) where change.device != nil: "app passwords of \(user)"
-        case .addDevice, .changePassword, .changeFactors, .removeDevices, .deactivateAccount:
+        case .addDevice, .changePassword, .revokeCredentials, .changeFactors, .removeDevices,
+            .deactivateAccount:
             "access of \(user)"
         default: user
         }

@@ -64,16 +64,27 @@ struct NewRoomRequest: Sendable {
         creationContent = []
         additionalCreators = []
         guard let creation = try body.object("creation_content") else { return }
+        try MatrixError.checkKey(creation["type"]?.string ?? "", "A room type")
         for member in creation.members {
             switch member.key {
             case "creator", "room_version": break
             case "additional_creators" where version.creatorsAreAboveLevels:
-                additionalCreators = try Self.users(
-                    try creation.texts("additional_creators") ?? []
-                )
+                additionalCreators = try Self.additionalCreators(in: creation)
             default: creationContent.append(.init(member.key, JSONValue(member.value)))
             }
         }
+    }
+
+    /// The maximum length of `additional_creators`. Every power level check consults this list.
+    static let additionalCreatorLimit = 100
+
+    /// Parses `additional_creators` of a create event's content or of an upgrade request.
+    static func additionalCreators(in object: JSONView) throws(MatrixError) -> [UserID] {
+        let names = try object.texts("additional_creators") ?? []
+        guard names.count <= additionalCreatorLimit else {
+            throw .invalidParam("additional_creators has at most \(additionalCreatorLimit) entries")
+        }
+        return try users(names)
     }
 
     private static func version(_ text: String?) throws(MatrixError) -> RoomVersion? {
@@ -102,9 +113,9 @@ struct NewRoomRequest: Sendable {
         if let others = try body.list("invite_3pid"), !others.isEmpty {
             throw .invalidParam("This server invites by user ID only")
         }
-        var seen: Set<String> = []
-        let names = try users(try body.texts("invite") ?? []).map(\.raw)
-            .filter { seen.insert($0).inserted }
+        var seen: Set<UserID> = []
+        let names = try users(try body.texts("invite") ?? [])
+            .filter { seen.insert($0).inserted }.map(\.raw)
         guard names.count <= max else {
             throw .invalidParam("At most \(max) invitations with a new room")
         }
@@ -142,6 +153,11 @@ struct NewRoomRequest: Sendable {
             case "m.room.create", "m.room.member", "m.room.redaction":
                 // The request has fields of their own for them, with checks of their own.
                 throw MatrixError(.invalidRoomState, "initial_state cannot hold \(type)")
+            case "m.room.third_party_invite":
+                throw MatrixError(
+                    .invalidRoomState,
+                    "This server does not support third-party invites"
+                )
             case "m.room.power_levels" where !stateKey.isEmpty:
                 throw MatrixError(.invalidRoomState, "Power levels have no state key")
             case "m.room.canonical_alias" where stateKey.isEmpty:

@@ -100,9 +100,7 @@ struct RoomDraft: Sendable {
             )
         }
         var content = try JSONValue(parsing: given)
-        for member in request.powerLevelOverride.map({ Array($0.members) }) ?? [] {
-            content[member.key] = JSONValue(member.value)
-        }
+        content.merge(request.powerLevelOverride.flatMap { JSONValue($0).members } ?? [])
         return content.serialized()
     }
 

@@ -69,7 +69,7 @@ struct Succession: Sendable {
         if oldVersion?.creatorsAreAboveLevels == true {
             // Who stood above them before.
             let others = creation["additional_creators"]?.elements?.compactMap(\.string) ?? []
-            for creator in [user.raw] + others { users[creator] = .integer(highest) }
+            users.merge(([user.raw] + others).map { .init($0, .integer(highest)) })
             lasting["users"] = users
         }
         var first = lasting

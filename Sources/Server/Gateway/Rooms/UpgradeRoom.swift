@@ -24,13 +24,7 @@ extension Endpoint {
                 "This server does not know this room version"
             )
         }
-        var creators: [UserID] = []
-        for text in try body.texts("additional_creators") ?? [] {
-            guard let user = UserID(text) else {
-                throw MatrixError.invalidParam("additional_creators must hold user IDs")
-            }
-            creators.append(user)
-        }
+        let creators = try NewRoomRequest.additionalCreators(in: body)
         let power = try await call.room(roomID).power()
         guard power?.permits(call.userID, sending: Succession.tombstone, isState: true) == true
         else { throw MatrixError.forbidden("You may not replace this room") }

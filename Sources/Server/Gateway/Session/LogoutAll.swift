@@ -6,9 +6,8 @@ import Identity
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3logoutall>
 extension Endpoint {
     static let logoutAll = Endpoint(.post, "/logout/all") { call in
-        // None named: all of them.
         try await call.perform(
-            .removeDevices(RemoveDevices(userID: call.user, deviceIDs: [])),
+            .revokeCredentials(RevokeCredentials(userID: call.user)),
             in: call.session.partition
         )
         return .empty

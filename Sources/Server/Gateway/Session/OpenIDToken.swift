@@ -16,9 +16,8 @@ extension Endpoint {
             AccessToken.mac(text, key: node.tokenKey),
             until: call.time + UInt64(lifetimeSeconds) * 1_000
         )
-        try await call.perform(
-            .issueOpenIDToken(IssueOpenIDToken(userID: user, token: token)),
-            in: call.session.partition
+        try await call.performUnlessRevoked(
+            .issueOpenIDToken(IssueOpenIDToken(userID: user, token: token))
         )
         return Reply([
             "access_token": .string(text), "token_type": "Bearer",
@@ -67,6 +66,6 @@ private enum OpenIDText {
         guard text.hasPrefix(prefix), let end = text.firstIndex(of: "."),
             let bytes = Base64.decode(text[..<end].utf8.dropFirst(prefix.utf8.count), urlSafe: true)
         else { return nil }
-        return String(validating: bytes, as: UTF8.self)
+        return String(validating: bytes, as: UTF8.self).flatMap { UserID($0)?.raw }
     }
 }

@@ -80,8 +80,6 @@ extension Call {
         let renewal = ChangePassword(
             userID: account.userID,
             passwordHash: try await gateway.passwords.hash(password, from: site),
-            logsOutOthers: false,
-            keeping: nil,
             isRenewal: true
         )
         try await perform(.changePassword(renewal), confirmedBy: account)

@@ -1,9 +1,13 @@
+import Primitives
+
 /// Why the server itself refuses a request, before or instead of any handler.
 package enum HTTPFault: Error, Sendable, Equatable {
     /// The bytes are no HTTP that this server accepts; what is wrong with them.
     case malformed(StaticText)
     /// The path or the query is no percent-encoded UTF-8.
     case undecodablePath
+    /// A header, a query item or a form field exceeds `CombiningMarks.runLimit`.
+    case tooManyCombiningMarks
     case unknownPath
     case wrongMethod
     case requestLineTooLong
@@ -19,7 +23,7 @@ package enum HTTPFault: Error, Sendable, Equatable {
     /// Shape faults end the connection: what follows cannot be trusted to be a request.
     package var status: Int {
         switch self {
-        case .malformed, .undecodablePath: 400
+        case .malformed, .undecodablePath, .tooManyCombiningMarks: 400
         case .unknownPath: 404
         case .wrongMethod: 405
         case .tooSlow: 408
@@ -40,7 +44,13 @@ package enum HTTPFault: Error, Sendable, Equatable {
         let (code, text): (String, String) =
             switch self {
             case .malformed(let detail): ("M_UNKNOWN", "Malformed HTTP request: \(detail)")
-            case .undecodablePath: ("M_INVALID_PARAM", "The path is not percent-encoded UTF-8")
+            case .undecodablePath:
+                (
+                    "M_INVALID_PARAM",
+                    "The path is not percent-encoded UTF-8, or contains \(CombiningMarks.violation)"
+                )
+            case .tooManyCombiningMarks:
+                ("M_INVALID_PARAM", "The request contains \(CombiningMarks.violation)")
             case .unknownPath: ("M_UNRECOGNIZED", "Unrecognized request")
             case .wrongMethod: ("M_UNRECOGNIZED", "This path does not take this method")
             case .requestLineTooLong: ("M_TOO_LARGE", "The request line is too long")

@@ -1,3 +1,5 @@
+import Primitives
+
 /// One request, whole but for a body that its route takes as it comes. A value: handlers may keep it and pass it on as they like.
 ///
 /// The head stays the bytes that came (of HTTP/2 the same bytes are rebuilt), and fields are
@@ -38,10 +40,14 @@ package struct HTTPRequest: Sendable {
         return nil
     }
 
-    /// All values of a field in their order.
+    /// All values of a field in their order, except those that exceed `CombiningMarks.runLimit`.
+    ///
+    /// The server rejects a request with such a value, but it reads `X-Forwarded-For` before that.
     package func headerValues(_ name: StaticString) -> [String] {
-        fields.lazy.filter { $0.isNamed(name, in: head) }
-            .map { String(decoding: head[$0.value], as: UTF8.self) }
+        fields.filter {
+            $0.isNamed(name, in: head) && !CombiningMarks.exceedLimit(in: head[$0.value])
+        }
+        .map { String(decoding: head[$0.value], as: UTF8.self) }
     }
 
     /// The token of `Authorization: Bearer …`, or nil. The scheme's case does not matter.
@@ -68,7 +74,20 @@ package struct HTTPRequest: Sendable {
     package var queryItems: [(name: String, value: String)] { Query(queryBytes).items }
 
     /// The same of a body that is a form, as browsers send it (`application/x-www-form-urlencoded`).
-    package var formItems: [(name: String, value: String)] { Query(body[...]).items }
+    ///
+    /// - Throws: `HTTPFault.tooManyCombiningMarks` if a name or a value exceeds the limit.
+    package var formItems: [(name: String, value: String)] {
+        get throws(HTTPFault) {
+            let form = Query(body[...])
+            guard !form.hasTooManyCombiningMarks else { throw .tooManyCombiningMarks }
+            return form.items
+        }
+    }
+
+    /// Whether a header or a query item exceeds `CombiningMarks.runLimit`.
+    var hasTooManyCombiningMarks: Bool {
+        CombiningMarks.exceedLimit(in: head[...]) || Query(queryBytes).hasTooManyCombiningMarks
+    }
 }
 
 /// Where one field's name and value lie in the head.

@@ -1,9 +1,11 @@
 import Glibc
+import Primitives
 
 /// Percent-decoding (RFC 3986 §2.1) with strict UTF-8: bytes that are none are refused rather
 /// than replaced, so that two different paths can never mean one name.
 package enum PercentCoding {
-    /// Nil when an escape is broken or the result is no UTF-8.
+    /// Returns nil if an escape is malformed, or if the result is invalid UTF-8 or exceeds
+    /// `CombiningMarks.runLimit`.
     package static func decode(
         _ bytes: ArraySlice<UInt8>,
         plusIsBlank: Bool = false
@@ -14,7 +16,9 @@ package enum PercentCoding {
             break
         }
         if isPlain { return String(decoding: bytes, as: UTF8.self) }
-        guard let decoded = decodeBytes(bytes, plusIsBlank: plusIsBlank) else { return nil }
+        guard let decoded = decodeBytes(bytes, plusIsBlank: plusIsBlank),
+            !CombiningMarks.exceedLimit(in: decoded[...])
+        else { return nil }
         return String(validating: decoded, as: UTF8.self)
     }
 
@@ -55,6 +59,21 @@ struct Query {
 
     init(_ bytes: ArraySlice<UInt8>) {
         self.bytes = bytes
+    }
+
+    /// Whether a decoded name or value exceeds `CombiningMarks.runLimit`.
+    ///
+    /// The accessors omit such an item. Callers use this property to reject the request instead.
+    var hasTooManyCombiningMarks: Bool {
+        guard bytes.count >= CombiningMarks.shortestViolation,
+            bytes.contains(where: { $0 == 0x25 || $0 >= 0x80 })
+        else { return false }
+        return bytes.split(separator: 0x26).contains { item in
+            guard item.count >= CombiningMarks.shortestViolation,
+                let decoded = PercentCoding.decodeBytes(item, plusIsBlank: true)
+            else { return false }
+            return CombiningMarks.exceedLimit(in: decoded[...])
+        }
     }
 
     func first(_ name: String) -> String? {

@@ -28,9 +28,10 @@ package struct DeviceGrant: Sendable {
 
     /// A code however it was typed. No code has a digit that looks like a letter.
     package static func plain(_ typed: String) -> String {
+        guard typed.utf8.count <= 128 else { return "" }
         let meant: [Character: Character] = ["0": "O", "1": "I", "8": "B"]
         return String(
-            typed.prefix(64).uppercased().filter { $0.isLetter || $0.isNumber }.map {
+            typed.uppercased().filter { $0.isLetter || $0.isNumber }.map {
                 meant[$0] ?? $0
             }
         )

@@ -8,7 +8,7 @@ extension AuditAct {
     /// Arguments that are recorded, by command: a needless one would say what never happened, and take room for ever.
     private static let recorded: [String: [String]] = [
         "user.create": ["admin"], "user.invite": ["admin"], "user.deactivate": ["erase"],
-        "user.reset-password": ["keep_sessions"], "user.link": ["provider", "subject"],
+        "user.link": ["provider", "subject"],
         "user.unlink": ["provider", "subject"], "role.give": ["role"],
         "access.change": ["role", "listener", "edit", "networks"], "media.quarantine": ["release"],
         "audit.show": ["line"], "audit.export": ["from", "names"], "snapshot.export": ["to"],
@@ -22,6 +22,8 @@ extension AuditAct {
         "report": ["id"], "approval": ["id"], "audit": ["who"], "backup": ["target"],
         "snapshot": ["file"],
     ]
+    /// The maximum length of a recorded argument.
+    private static let argumentByteLimit = 16 << 10
     /// All others say nothing of anybody.
     private static let sealed = ["subject", "address", "addresses", "networks"]
 
@@ -31,7 +33,9 @@ extension AuditAct {
             guard let value = request.arguments[name], value != .null, value != false else {
                 return nil
             }
-            return value.string ?? value.json()
+            // Refused commands are recorded too, so the length is limited before any validation.
+            let text = value.string ?? value.json()
+            return String(decoding: text.utf8.prefix(Self.argumentByteLimit), as: UTF8.self)
         }
         self.init(request.command, role: role)
         switch request.caller {

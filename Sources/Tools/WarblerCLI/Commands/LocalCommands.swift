@@ -86,7 +86,8 @@ struct ConfigCheck: ParsableCommand {
             Terminal.show("{\"ok\":true,\"oauth\":\(note == nil)\(answers)}")
         } else {
             let first = "The configuration is right. Server name: \(configuration.server.name)"
-            Terminal.show([first, note, directory].compactMap { $0 }.joined(separator: "\n"))
+            let lines = [first, note, configuration.mfaWarning, directory]
+            Terminal.show(lines.compactMap { $0 }.joined(separator: "\n"))
         }
     }
 

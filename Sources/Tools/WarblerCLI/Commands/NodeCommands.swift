@@ -4,11 +4,11 @@ import ArgumentParser
 struct StatusCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
-        abstract: "Shows how the node is doing.",
+        abstract: "Show the node's status.",
         discussion: """
-            Readiness and what is against it, connections, waiting syncs, sizes of log and \
-            state, the disk and its reserve, key epochs, and each partition with its last, \
-            committed and applied index. Also answered while the node starts.
+            The output includes readiness, connections, waiting syncs, the sizes of the log and the \
+            state, free disk space, key epochs, the effective security policy, and the last, \
+            committed and applied index of each partition. The command also works during startup.
             """
     )
 

@@ -26,7 +26,10 @@ struct PasswordOptions: ParsableArguments {
     func members(for name: String) throws -> [AdminValue.Member] {
         if generatePassword { return [.init("generate_password", true)] }
         guard let password = Terminal.readPassword(for: name), !password.isEmpty else {
-            throw Outcome.fail("no password was given", Outcome.usage)
+            throw Outcome.fail(
+                "no password was given. Enter a password, or use --generate-password.",
+                Outcome.usage
+            )
         }
         return [.init("password", .string(password))]
     }
@@ -93,19 +96,20 @@ struct UserShow: ParsableCommand {
 struct UserResetPassword: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "reset-password",
-        abstract: "Gives an account a new password.",
-        discussion: "All its sessions end, unless --keep-sessions is given."
+        abstract: "Set a new password and revoke the account's other credentials.",
+        discussion: """
+            This command logs out all devices and browsers. It removes app passwords, second \
+            factors, recovery codes, and the single sign-on and LDAP identities that the user linked. \
+            It prompts for the password, or reads it from standard input.
+            """
     )
 
     @Argument(help: "Local part or user ID.") var name: String
-    @Flag(help: "Leave the devices logged in.") var keepSessions = false
     @OptionGroup var password: PasswordOptions
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        var members: [AdminValue.Member] = [
-            .init("name", .string(name)), .init("keep_sessions", .bool(keepSessions)),
-        ]
+        var members: [AdminValue.Member] = [.init("name", .string(name))]
         members += try password.members(for: name)
         node.show(try node.call("user.reset-password", .object(members)))
     }
@@ -170,11 +174,13 @@ struct UserInvite: ParsableCommand {
 struct UserRescue: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rescue",
-        abstract: "Lets somebody in again who lost their phone and their recovery codes.",
+        abstract: "Recover an account that was compromised or whose user lost the second factor.",
         discussion: """
-            Takes their password, second factors and app passwords away, and prints a link by which they choose a \
-            new password, once and within an hour; or a new password, where `server.public_base_url` is not set. Be \
-            sure that it is them who ask: whoever has the link has the account. Their other apps stay logged in.
+            This command logs out all devices and browsers. It removes the password, app passwords, \
+            second factors, recovery codes, and the single sign-on and LDAP identities that the \
+            user linked. It then prints a single-use link, valid for one hour, at which the user sets a new password. \
+            If the server has no login page, it prints a new password instead. Verify the user's \
+            identity first: the link gives full access to the account.
             """
     )
 
@@ -237,7 +243,7 @@ struct UserLink: ParsableCommand {
 struct UserUnlink: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "unlink",
-        abstract: "No longer lets somebody log in with an account that they have elsewhere."
+        abstract: "Remove a linked single sign-on or LDAP identity."
     )
 
     @OptionGroup var person: ForeignOptions

@@ -47,7 +47,7 @@ struct RemoteServer {
             body += $0
             return true
         }
-        guard let value = try? AdminValue(parsing: body) else {
+        guard let value = try? AdminValue(parsing: body, isReply: true) else {
             throw .unreachable("what answers is no Warbler")
         }
         return value

@@ -82,7 +82,7 @@ struct AccessTests {
                 to: "link"
             )
             browser.page.expect(303)
-            try await alice.ask("GET", "/account/whoami").expect(200)
+            try await alice.ask("GET", "/account/whoami").expect(401)
             for link in links {
                 try await browser.open(["is": link], at: "link")
                 browser.page.expect(400)

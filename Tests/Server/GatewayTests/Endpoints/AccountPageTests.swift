@@ -45,7 +45,7 @@ struct AccountPageTests {
             #expect(browser.text.contains("My account"))
             try await other.open([:], at: "account")
             #expect(!other.text.contains("My account"))
-            try await alice.ask("GET", "/account/whoami").expect(200)
+            try await alice.ask("GET", "/account/whoami").expect(401)
             try await other.send(["user": "alice", "password": "secret-alice"])
             other.page.expect(403)
             try await other.send(["user": "alice", "password": new])

@@ -32,7 +32,7 @@ extension TestUser {
 @Suite("A device that nobody holds")
 struct DehydratedDeviceTests {
     @Test(
-        "It takes in what is sent while its user is logged out everywhere, until somebody wakes it up"
+        "It takes in what is sent while its user has no other device, until somebody wakes it up"
     )
     func asleep() async throws {
         try await TestServer.run { server in
@@ -40,7 +40,7 @@ struct DehydratedDeviceTests {
             try await alice.asleep("GET").expect(404, "M_NOT_FOUND")
             try await alice.asleep("DELETE").expect(404, "M_NOT_FOUND")
             try await alice.dehydrate("ASLEEP")
-            try await alice.post("/logout/all")
+            try await alice.post("/logout")
             let query = #"{"device_keys":{"\#(alice.id)":[]}}"#
             func known() async throws -> JSONValue? {
                 try await bob.post("/keys/query", query)["device_keys"]?[alice.id]

@@ -8,7 +8,7 @@ import Testing
 
 /// What one device sees of the server's notices.
 private struct Reader {
-    let user: TestUser
+    var user: TestUser
     /// Where it began.
     let start: String
     private var since: String
@@ -210,12 +210,16 @@ struct NoticeTests {
     @Test("The server's account is nobody's: it is not found, invited, logged in to or closed")
     func speaker() async throws {
         try await run { server in
-            let alice = try await server.user("alice")
+            var alice = try await server.user("alice")
             let accounts = AccountAdministration(server.gateway)
             var reader = try await Reader(alice)
-            _ = try await accounts.resetPassword(of: "alice", to: "another secret", logsOut: false)
+            _ = try await accounts.resetPassword(of: "alice", to: "secret-alice")
+            alice = try await login("alice", at: server)
+            reader.user = alice
             let text = try await reader.next()
-            #expect(text.hasPrefix("An administrator gave your account a new password.\n"))
+            let headline =
+                "An administrator gave your account a new password and removed its second"
+            #expect(text.hasPrefix(headline + " factors.\n"))
             #expect(!text.contains("Address"))
 
             let speaker = "@Notices:test.example"
@@ -261,7 +265,8 @@ struct NoticeTests {
             let room = try #require(reader.rooms.first)
             try await RoomAdministration(server.gateway).shred(room)
             _ = try await AccountAdministration(server.gateway)
-                .resetPassword(of: "alice", to: "another secret", logsOut: false)
+                .resetPassword(of: "alice", to: "secret-alice")
+            reader.user = try await login("alice", at: server)
             _ = try await reader.next()
             #expect(reader.rooms.count == 2)
         }

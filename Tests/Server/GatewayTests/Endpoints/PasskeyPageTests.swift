@@ -5,7 +5,7 @@ import Testing
 
 extension Browser {
     /// What the page's script would have a passkey do.
-    fileprivate func wish() throws -> JSONValue {
+    func wish() throws -> JSONValue {
         let start = try #require(text.ranges(of: "data-wish=\"").first?.upperBound, "\(text)")
         var json = String(text[start...].prefix { $0 != "\"" })
         for (name, letter) in [("&quot;", "\""), ("&#39;", "'"), ("&lt;", "<"), ("&amp;", "&")] {
@@ -15,7 +15,7 @@ extension Browser {
     }
 
     /// Adds a passkey in My account, where somebody is logged in.
-    fileprivate mutating func add(_ passkey: SoftPasskey, named name: String) async throws {
+    mutating func add(_ passkey: SoftPasskey, named name: String) async throws {
         try await send(["do": "beginPasskey"], to: "account")
         page.expect(200)
         let answer = passkey.made(for: try wish())

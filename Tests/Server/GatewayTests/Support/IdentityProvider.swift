@@ -101,7 +101,7 @@ final class IdentityProvider: Sendable {
                 ]
             case "token":
                 state.withLock { state -> JSONValue? in
-                    let code = request.formItems.first { $0.name == "code" }?.value ?? ""
+                    let code = (try? request.formItems)?.first { $0.name == "code" }?.value ?? ""
                     return state.codes.removeValue(forKey: code)
                         .map { ["id_token": .string(Self.sign($0))] }
                 }

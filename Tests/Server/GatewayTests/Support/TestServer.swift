@@ -187,9 +187,10 @@ final class TestServer: Sendable {
         token: String? = nil,
         from source: String = "127.0.0.1",
         file: TestFile? = nil,
-        fields: [String] = []
+        fields: [String] = [],
+        port: Int? = nil
     ) async throws -> TestResponse {
-        let port = port
+        let port = port ?? self.port
         return try await withCheckedThrowingContinuation { continuation in
             client.submit {
                 continuation.resume(

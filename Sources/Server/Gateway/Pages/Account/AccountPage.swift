@@ -130,13 +130,12 @@ extension Call {
         case .removeDevice:
             let device = fields["device"] ?? ""
             let removal = RemoveDevices(userID: person.userID, deviceIDs: [device])
-            guard !device.isEmpty else { throw PageProblem.stale }
+            guard DeviceID(device) != nil else { throw PageProblem.stale }
             try await perform(.removeDevices(removal), confirmedBy: person)
             return try await done(words.deviceGone)
         case .leaveEverywhere:
-            // None named: all of them, and every browser.
-            let removal = RemoveDevices(userID: person.userID, deviceIDs: [])
-            try await perform(.removeDevices(removal), confirmedBy: person)
+            let revocation = RevokeCredentials(userID: person.userID)
+            try await perform(.revokeCredentials(revocation), confirmedBy: person)
             var page = AccountPages.left(language)
             page.headers += forgetPerson()
             return page
@@ -166,13 +165,13 @@ extension Call {
             return try await done(PasskeyWords.of(language).removed)
         case .addAppPassword: return try await addAppPassword(fields, owner, language)
         case .removeAppPassword:
-            guard let mac = Base64.decode(fields["password"] ?? "", urlSafe: true) else {
-                throw PageProblem.stale
-            }
+            guard let mac = Base64.decode(fields["password"] ?? "", urlSafe: true),
+                mac.count <= Digest.count
+            else { throw PageProblem.stale }
             try await self.change(person, [.removeAppPassword(mac)])
             return try await done(words.appPasswordGone)
         case .changePassword:
-            return try await changePassword(to: fields["new"] ?? "", owner, language)
+            return try await changePassword(fields, owner, language)
         case .allowReset:
             let approval = person.approval(
                 of: Approval.crossSigningReset.name,
@@ -288,20 +287,23 @@ extension Call {
     }
 
     private func changePassword(
-        to password: String,
+        _ fields: OAuthFields,
         _ owner: AccountOwner,
         _ language: PageLanguage
     ) async throws -> HTTPResponse {
+        let password = fields["new"] ?? ""
         try settings.checkNewPassword(password)
-        let change = ChangePassword(
-            userID: owner.person.userID,
-            passwordHash: try await gateway.passwords.hash(password, from: site),
-            logsOutOthers: false,
-            keeping: nil
+        let keepsDevices = fields["keep_devices"] != nil
+        let change = Command.Action.passwordChange(
+            of: owner.person.userID,
+            to: try await gateway.passwords.hash(password, from: site),
+            revoking: !keepsDevices
         )
-        try await perform(.changePassword(change), confirmedBy: owner.person)
+        try await perform(change, confirmedBy: owner.person)
         tell(owner.person.userID, .passwordChanged)
-        return try await goOn(owner.person, in: language, AccountWords.of(language).passwordChanged)
+        let words = AccountWords.of(language)
+        let note = keepsDevices ? words.passwordChanged : words.passwordChangedAndRevoked
+        return try await goOn(owner.person, in: language, note)
     }
 
     /// After what raised the version of the password: whoever did it stays in.

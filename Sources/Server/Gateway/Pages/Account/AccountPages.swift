@@ -90,6 +90,7 @@ struct AccountPages: Sendable {
         return """
             <h2 id="devices">\(words.devices)</h2>
             <ul>\(HTML(joining: rows))</ul>
+            <p class="small">\(words.leaveEverywhereEffect)</p>
             \(form(.leaveEverywhere, words.leaveEverywhere, isQuiet: true))
             """
     }
@@ -156,6 +157,7 @@ struct AccountPages: Sendable {
             <input name="user" value="\(owner.person.userID)" autocomplete="username" hidden>
             <label for="new">\(LoginWords.of(language).newPassword)</label>
             <input id="new" name="new" type="password" autocomplete="new-password" required>
+            <label><input type="checkbox" name="keep_devices" value="yes"> \(words.keepDevices)</label>
             """
         return """
             <h2 id="password">\(LoginWords.of(language).password)</h2>

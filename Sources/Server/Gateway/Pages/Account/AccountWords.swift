@@ -30,6 +30,9 @@ struct AccountWords: Sendable {
     let nameMissing: String
     let changePassword: String
     let passwordChanged: String
+    let passwordChangedAndRevoked: String
+    let keepDevices: String
+    let leaveEverywhereEffect: String
     let reset: String
     let whyReset: String
     let allowReset: String
@@ -82,6 +85,10 @@ struct AccountWords: Sendable {
         nameMissing: "Give it a name of up to 100 letters.",
         changePassword: "Change the password",
         passwordChanged: "Your password is changed. Your apps stay logged in.",
+        passwordChangedAndRevoked:
+            "Your password is changed. Your devices are logged out, and your app passwords are revoked.",
+        keepDevices: "Keep my devices logged in and my app passwords valid",
+        leaveEverywhereEffect: "Logging out everywhere also revokes your app passwords.",
         reset: "Lost your recovery key?",
         whyReset:
             "You can begin anew with end-to-end encryption. Messages that only the lost key opens stay closed, and "
@@ -132,6 +139,11 @@ struct AccountWords: Sendable {
         nameMissing: "Geben Sie ihm einen Namen mit höchstens 100 Buchstaben.",
         changePassword: "Das Passwort ändern",
         passwordChanged: "Ihr Passwort ist geändert. Ihre Apps bleiben angemeldet.",
+        passwordChangedAndRevoked:
+            "Ihr Passwort ist geändert. Ihre Geräte sind abgemeldet und Ihre App-Passwörter widerrufen.",
+        keepDevices: "Meine Geräte angemeldet und meine App-Passwörter gültig lassen",
+        leaveEverywhereEffect:
+            "Wenn Sie sich überall abmelden, werden auch Ihre App-Passwörter widerrufen.",
         reset: "Wiederherstellungsschlüssel verloren?",
         whyReset:
             "Sie können mit der Ende-zu-Ende-Verschlüsselung neu beginnen. Nachrichten, die nur der verlorene Schlüssel "
@@ -181,6 +193,10 @@ struct AccountWords: Sendable {
         nameMissing: "请为它取一个名称，最多 100 个字母。",
         changePassword: "更改密码",
         passwordChanged: "密码已更改。您的应用仍保持登录。",
+        passwordChangedAndRevoked:
+            "密码已更改。您的设备已退出登录，应用专用密码已撤销。",
+        keepDevices: "保持设备登录并保留应用专用密码",
+        leaveEverywhereEffect: "在所有地方退出登录也会撤销您的应用专用密码。",
         reset: "丢失了恢复密钥？",
         whyReset: "您可以重新开始端到端加密。只有丢失的密钥才能打开的消息将无法再打开，验证过您的人需要重新验证。",
         allowReset: "允许我的应用重新开始（十分钟内）",

@@ -50,7 +50,8 @@ extension Call {
             throw MatrixError.invalidParam(words.wrong.filled(with: directoryTitle))
         }
         do {
-            try await gateway.link(ForeignIdentity(found), to: person.userID) { change in
+            try await gateway.link(ForeignIdentity(found), to: person.userID, byUser: true) {
+                change in
                 try await self.change(person, [change])
             }
         } catch ForeignProblem.linked {

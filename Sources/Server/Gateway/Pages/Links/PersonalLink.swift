@@ -21,6 +21,8 @@ struct PersonalLink: Sendable, Hashable {
     let passwordVersion: UInt64
     /// Who made it from their desk: it works as long as they could make it again.
     let maker: String?
+    /// The maker's `Factors.revocationCount`. Recovering the maker's account revokes the link.
+    var makerRevocations: UInt64 = 0
 
     func sealed(by notes: SealedNotes, until end: UInt64, nonce: [UInt8]) -> String {
         var writer = ByteWriter(reserving: 128)
@@ -28,7 +30,10 @@ struct PersonalLink: Sendable, Hashable {
         writer.string(userID)
         writer.bool(isAdministrator)
         writer.varint(passwordVersion)
-        if let maker { writer.string(maker) }
+        if let maker {
+            writer.string(maker)
+            writer.varint(makerRevocations)
+        }
         return notes.seal(writer.bytes, until: end, nonce: nonce)
     }
 
@@ -45,7 +50,8 @@ struct PersonalLink: Sendable, Hashable {
             userID: userID,
             isAdministrator: isAdministrator,
             passwordVersion: version,
-            maker: try? reader.string()
+            maker: try? reader.string(),
+            makerRevocations: (try? reader.varint()) ?? 0
         )
     }
 }
@@ -122,7 +128,9 @@ extension Call {
                 on: gateway.holder(link.userID),
                 giving: link.isAdministrator ? .owner : nil
             )
-            guard verdict.answer == .yes else { throw PageProblem.linkIsOver }
+            guard verdict.answer == .yes,
+                try await gateway.account(maker)?.factors().revocationCount == link.makerRevocations
+            else { throw PageProblem.linkIsOver }
         }
         return link
     }
@@ -146,17 +154,11 @@ extension Call {
                 )
             )
         case .rescue:
-            let change = ChangePassword(
-                userID: link.userID,
-                passwordHash: hash,
-                logsOutOthers: false,
-                keeping: nil
-            )
             action = .confirmed(
                 Confirmed(
                     userID: link.userID,
                     passwordVersion: link.passwordVersion,
-                    action: .changePassword(change)
+                    action: .passwordChange(of: link.userID, to: hash, revoking: true)
                 )
             )
         }

@@ -58,9 +58,10 @@ extension Call {
 
     /// Recovery codes are there for who has lost the rest: they go with the last of it.
     func removePasskey(_ fields: OAuthFields, _ owner: AccountOwner) async throws {
-        guard let id = Base64.decode(fields["passkey"] ?? "", urlSafe: true), !id.isEmpty else {
-            throw PageProblem.stale
-        }
+        // WebAuthn limits a credential ID to 1,023 bytes.
+        guard let id = Base64.decode(fields["passkey"] ?? "", urlSafe: true),
+            (1...1_023).contains(id.count)
+        else { throw PageProblem.stale }
         var rest = owner.factors
         rest.passkeys.removeAll { $0.id == id }
         let codes: [FactorChange] = rest.areAsked ? [] : [.setRecoveryCodes([])]

@@ -50,10 +50,13 @@ extension Gateway {
     }
 
     /// Has somebody elsewhere open an account from here on.
-    /// - Parameter change: records it in the account itself.
+    /// - Parameters:
+    ///   - byUser: Whether the account's user adds the link, as opposed to an administrator.
+    ///   - change: records it in the account itself.
     func link(
         _ identity: ForeignIdentity,
         to user: String,
+        byUser: Bool,
         by change: (FactorChange) async throws -> Void
     ) async throws {
         if let account = try await account(of: identity) {
@@ -61,7 +64,7 @@ extension Gateway {
             return
         }
         try await note(identity, opens: user)
-        try await change(.link(identity))
+        try await change(.link(identity, byUser: byUser))
     }
 
     func unlink(

@@ -188,7 +188,7 @@ extension Call {
         guard case .question = try await step(of: &login), let person = login.person,
             isFresh(person)
         else { throw PageProblem.stale }
-        try await gateway.link(identity, to: person.userID) { change in
+        try await gateway.link(identity, to: person.userID, byUser: true) { change in
             try await self.change(person, [change])
         }
         return Page.redirect(to: (settings.oauth?.issuer ?? "") + "account")

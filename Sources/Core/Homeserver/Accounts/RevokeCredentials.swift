@@ -1,0 +1,104 @@
+import Encryption
+import MatrixModel
+package import Primitives
+
+/// Revokes an account's credentials in one log entry. Every recovery action uses this command.
+///
+/// The command always revokes:
+/// - devices with their access tokens, refresh tokens and pushers, including the dehydrated device;
+/// - app passwords and OpenID tokens;
+/// - invitation and rescue links that the account created as an administrator;
+/// - everything that is bound to the account's `passwordVersion`: browser sessions, CLI logins, login
+///   tokens, authorization codes, pending confirmations and rescue links.
+///
+/// A new kind of credential must be revoked here or be bound to `passwordVersion`.
+package struct RevokeCredentials: CommandPayload {
+    package var userID: String
+    /// An encoded Argon2id hash to set as the password. An empty string removes the password, and nil
+    /// keeps it.
+    package var passwordHash: String?
+    /// The device that stays logged in.
+    package var keptDevice: String?
+    /// Whether to also remove second factors, recovery codes and the provider links that the user
+    /// added. Only administrators may set this.
+    package var resetsFactors: Bool
+
+    package init(
+        userID: String,
+        passwordHash: String? = nil,
+        keptDevice: String? = nil,
+        resetsFactors: Bool = false
+    ) {
+        self.userID = userID
+        self.passwordHash = passwordHash
+        self.keptDevice = keptDevice
+        self.resetsFactors = resetsFactors
+    }
+
+    package static var kind: UInt8 { 62 }
+
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(userID)
+        writer.optional(passwordHash)
+        writer.optional(keptDevice)
+        writer.bool(resetsFactors)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodeError) {
+        userID = try reader.string()
+        passwordHash = try reader.optionalString()
+        keptDevice = try reader.optionalString()
+        resetsFactors = try reader.bool()
+    }
+
+    package var scopes: [String] {
+        MembershipRow.scopes(ofDevicesOf: userID) + [
+            SetPusher.scope(of: userID), IssueOpenIDToken.scope,
+        ]
+    }
+    package var relieves: Bool { true }
+
+    package func decide(
+        in decider: inout Decider,
+        _ context: DecisionContext
+    ) throws -> Decision {
+        try decider.withKey(userID) { decider, key in
+            guard let factors = try decider.factors(of: userID, key) else {
+                return .rejected(.unreadableFactors)
+            }
+            var facts: [Fact]
+            if let passwordHash {
+                facts = [try decider.setPassword(passwordHash, of: userID, key)]
+            } else {
+                facts = try decider.confirmationsEnded(of: userID)
+            }
+            facts.append(decider.store(factorsRemaining(of: factors), of: userID, key))
+
+            let rows = decider.rows
+            let devices = try rows.devices(userID).map(\.deviceID).filter { !isKept($0) }
+            facts += try decider.remove(devices, of: userID)
+            // A pusher that remained would become active again if its device ID were reused.
+            for (id, pusher) in try rows.allPushers(of: userID) where !isKept(pusher.deviceID) {
+                facts.append(.pusherSet(PusherSet(userID: userID, id: id)))
+            }
+            if try !rows.openIDTokens(of: userID).isEmpty {
+                facts.append(.openIDTokensSet(OpenIDTokensSet(userID: userID, tokens: [])))
+            }
+            return .append(facts, .done)
+        }
+    }
+
+    private func isKept(_ deviceID: String) -> Bool { keptDevice?.sameBytes(as: deviceID) == true }
+
+    private func factorsRemaining(of factors: Factors) -> Factors {
+        // A reset starts from an empty value, so it also removes factor types that are added later.
+        var remaining = resetsFactors ? Factors() : factors
+        if resetsFactors {
+            remaining.identities = factors.identities.filter { !factors.userLinks.contains($0) }
+        }
+        remaining.appPasswords = []
+        remaining.approvals = []
+        remaining.revocationCount = factors.revocationCount + 1
+        return remaining
+    }
+}

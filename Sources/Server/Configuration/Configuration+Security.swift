@@ -1,0 +1,122 @@
+extension Configuration {
+    /// The MFA policy that the server enforces. The result is never `auto`.
+    package var effectiveSecondFactorPolicy: SecondFactorFor {
+        guard server.secondFactorFor == .auto else { return server.secondFactorFor }
+        return oauthObstacle == nil ? .administrators : .nobody
+    }
+
+    /// A warning for the operator if the default MFA policy cannot be enforced.
+    package var mfaWarning: String? {
+        guard server.secondFactorFor == .auto, oauthObstacle != nil else { return nil }
+        return "MFA is not enforced, because the server has no login page. "
+            + "Set `server.public_base_url` to an https:// address."
+    }
+
+    /// The files and directories that contain keys, passwords or user data.
+    package var secretPaths: [String] {
+        let optional =
+            [
+                server.registrationTokenFile, calls.turnSecretFile, ldap.bindPasswordFile,
+                audit.syslogIdentityFile,
+            ] + listen.map(\.tlsKeyFile) + openIDProviders.map(\.clientSecretFile)
+        return [data.directory, keys.path] + optional.compactMap { $0 }
+    }
+
+    /// Returns the sorted keys that differ from `running` and that SIGHUP does not apply.
+    package func keysRequiringRestart(since running: Configuration) -> [String] {
+        let (old, new) = Secret.$isWritten.withValue(true) { (running.recorded, recorded) }
+        var changed = Set(old.keys).union(new.keys).filter { old[$0] != new[$0] }
+        if keys.command != running.keys.command { changed.insert("keys.command") }
+        return changed.subtracting(["logging.level"]).sorted()
+    }
+}
+
+extension ConfigurationLoader {
+    /// Rejects every security setting that another setting would silently disable.
+    ///
+    /// Generated files contain every key, so a value counts as explicit if it differs from the default.
+    mutating func checkSecuritySettings() {
+        let settings = configuration
+        let (server, keys, audit, ldap) = (
+            settings.server, settings.keys, settings.audit, settings.ldap
+        )
+        if [.administrators, .everybody].contains(server.secondFactorFor),
+            settings.oauthObstacle != nil
+        {
+            complain(
+                whereSet("server.second_factor_for"),
+                "`server.second_factor_for: \(server.secondFactorFor.rawValue)` cannot be enforced "
+                    + "without the login page. Set `server.public_base_url` to an https:// address, "
+                    + "or set `server.second_factor_for` to auto to run without MFA."
+            )
+        }
+        if server.registration == .open {
+            reject(
+                ["server.registration_token", "server.registration_token_file"],
+                "while `server.registration` is open. Set `server.registration` to token"
+            )
+        }
+        if keys.provider != .exec {
+            reject(["keys.command"], "unless `keys.provider` is exec. Set the provider")
+        }
+        if keys.provider != .env {
+            reject(["keys.variable"], "unless `keys.provider` is env. Set the provider")
+        }
+        if audit.syslogHost == nil {
+            reject(
+                ["audit.syslog_port", "audit.syslog_ca_file", "audit.syslog_identity_file"],
+                "without `audit.syslog_host`. Set the host"
+            )
+        }
+        if ldap.addresses.isEmpty {
+            // The bind password is also set if it was read from its file.
+            let keys = ConfigurationSchema.settings.keys.filter {
+                $0.hasPrefix("ldap.")
+                    && ($0 != "ldap.bind_password" || ldap.bindPasswordFile == nil)
+            }
+            reject(keys.sorted(), "without `ldap.addresses`. Set the addresses")
+        } else {
+            if ldap.withoutTLS {
+                reject(["ldap.ca_file"], "with `ldap.without_tls`. Enable TLS")
+            }
+            if ldap.bindDN == nil {
+                reject(
+                    [
+                        ldap.bindPasswordFile == nil
+                            ? "ldap.bind_password" : "ldap.bind_password_file"
+                    ],
+                    "without `ldap.bind_dn`. Set the DN"
+                )
+            }
+        }
+        checkListenersShareCertificate()
+    }
+
+    /// Reports each of `keys` whose value differs from the default.
+    ///
+    /// - Parameter condition: Completes the sentence "KEY has no effect", and begins the remedy.
+    private mutating func reject(_ keys: [String], _ condition: String) {
+        for key in keys {
+            guard let setting = ConfigurationSchema.settings[key] else {
+                preconditionFailure("\(key) is not in the schema")
+            }
+            guard setting.show(configuration) != setting.show(Configuration()) else { continue }
+            complain(whereSet(key), "`\(key)` has no effect \(condition), or remove `\(key)`.")
+        }
+    }
+
+    private mutating func checkListenersShareCertificate() {
+        guard let first = configuration.listen.first(where: \.usesTLS) else { return }
+        for (index, listener) in configuration.listen.enumerated()
+        where listener.usesTLS
+            && (listener.tlsCertificateFile, listener.tlsKeyFile)
+                != (first.tlsCertificateFile, first.tlsKeyFile)
+        {
+            complain(
+                whereSet("listen.\(index)"),
+                "`listen.\(index).tls_certificate_file` or its key differs from the first TLS listener's. "
+                    + "All listeners must use the same certificate, which has to cover all host names."
+            )
+        }
+    }
+}

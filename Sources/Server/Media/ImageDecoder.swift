@@ -1,0 +1,91 @@
+import Blobs
+import Glibc
+
+/// The libvips command-line tools, run in a `Sandbox`. The server never decodes an image itself.
+struct ImageDecoder: Sendable {
+    /// The maximum number of pixels that are decoded, summed over the frames of an animation. A
+    /// photo of 64 megapixels fits.
+    static let pixelLimit = 64 << 20
+
+    private static let timeoutMilliseconds: UInt64 = 15_000
+    private static let outputByteLimit = 16 << 20
+    private static let chunkBytes = 256 << 10
+    private static let environment = [
+        "VIPS_BLOCK_UNTRUSTED=1", "VIPS_CONCURRENCY=1",
+        // The sandbox permits no temporary files, which the disk cache and the JIT compiler need.
+        "VIPS_DISC_THRESHOLD=2g", "VIPS_NOVECTOR=1",
+    ]
+
+    private let headerProgram: String
+    private let thumbnailProgram: String
+    private let sandbox: Sandbox
+
+    /// Returns nil if the tools are not installed.
+    ///
+    /// - Parameter secrets: Files and directories that the tools must not be able to read.
+    /// - Throws: If the sandbox cannot be set up.
+    init?(protecting secrets: [String]) throws {
+        guard let header = Self.find("vipsheader"), let thumbnail = Self.find("vipsthumbnail")
+        else { return nil }
+        headerProgram = header
+        thumbnailProgram = thumbnail
+        sandbox = try Sandbox(programs: [header, thumbnail], protecting: secrets)
+    }
+
+    /// Returns a thumbnail without metadata: WebP if it is animated, otherwise JPEG or PNG.
+    ///
+    /// An animation with too many pixels in total yields a still image of its first frame.
+    ///
+    /// - Throws: `Thumbnailer.Failure.tooLarge` if the image header declares more than `pixelLimit`
+    ///   pixels. No pixel has been decoded at that point.
+    func thumbnail(
+        of file: BlobReader,
+        _ kind: ImageKind,
+        _ size: ThumbnailSize,
+        animated: Bool
+    ) throws -> [UInt8] {
+        let (allFrames, firstFrame) = ("stdin[n=-1]", "stdin")
+        let animated = try animated && isWithinPixelLimit(file, as: allFrames)
+        guard try animated || isWithinPixelLimit(file, as: firstFrame) else {
+            throw Thumbnailer.Failure.tooLarge
+        }
+        let bounds = "\(size.width)x\(size.height)"
+        // The suffix ">" prevents upscaling.
+        let geometry = size.isCropped ? ["-s", bounds, "-m", "centre"] : ["-s", bounds + ">"]
+        let format = animated ? ".webp[strip]" : kind == .jpeg ? ".jpg[strip,Q=85]" : ".png[strip]"
+        let source = animated ? allFrames : firstFrame
+        return try run([thumbnailProgram, source] + geometry + ["-o", format], on: file)
+    }
+
+    /// Reads the dimensions with the decoder's own parser, so that the two cannot disagree.
+    private func isWithinPixelLimit(_ file: BlobReader, as source: String) throws -> Bool {
+        // The output begins with "WIDTHxHEIGHT ". The height includes all selected frames.
+        let sides = try run([headerProgram, source], on: file).prefix(32)
+            .prefix { $0 != UInt8(ascii: " ") }.split(separator: UInt8(ascii: "x"))
+            .compactMap { UInt32(String(decoding: $0, as: UTF8.self)) }
+        guard sides.count == 2 else { throw Thumbnailer.Failure.noPicture }
+        return UInt64(sides[0]) * UInt64(sides[1]) <= Self.pixelLimit
+    }
+
+    private func run(_ arguments: [String], on file: BlobReader) throws -> [UInt8] {
+        var offset = 0
+        return try ChildProcess.run(
+            arguments,
+            in: sandbox,
+            environment: Self.environment,
+            milliseconds: Self.timeoutMilliseconds,
+            bytesMax: Self.outputByteLimit
+        ) {
+            let end = min(offset + Self.chunkBytes, file.size)
+            defer { offset = end }
+            return try file.read(offset..<end)
+        }
+    }
+
+    /// Searches the absolute directories in `PATH`, and then the standard ones.
+    private static func find(_ program: String) -> String? {
+        let path = getenv("PATH").map { String(cString: $0) } ?? ""
+        return (path + ":/usr/local/bin:/usr/bin").split(separator: ":")
+            .map { "\($0)/\(program)" }.first { $0.hasPrefix("/") && access($0, X_OK) == 0 }
+    }
+}

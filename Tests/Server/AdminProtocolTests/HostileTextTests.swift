@@ -1,0 +1,19 @@
+import AdminProtocol
+import Testing
+
+@Suite("Hostile text on the admin socket")
+struct HostileTextTests {
+    @Test(
+        "A long run of combining marks is rejected in a request but not in a reply",
+        arguments: ["\u{301}", #"\u0301"#]
+    )
+    func combiningMarks(mark: String) throws {
+        func request(_ count: Int) -> [UInt8] {
+            let name = String(repeating: mark, count: count)
+            return Array(#"{"command":"user.show","arguments":{"name":"\#(name)"}}"#.utf8)
+        }
+        _ = try AdminRequest(line: request(30))
+        #expect(throws: (any Error).self) { try AdminRequest(line: request(31)) }
+        _ = try AdminValue(parsing: request(31), isReply: true)
+    }
+}
