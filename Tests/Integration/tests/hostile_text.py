@@ -6,7 +6,6 @@ import select
 import threading
 import time
 from collections import Counter
-from contextlib import suppress
 from statistics import median
 
 from harness import hostile
@@ -206,8 +205,10 @@ def watchdog(context):
         node.start()
     mallory = Client.register(cluster.nodes["a"].port, "mallory")
     path = mallory.room_path(mallory.create_room(), "send/m.room.message/1")
-    with Connection(mallory.connection.port, token=mallory.token, timeout=1) as connection, suppress(OSError):
-        connection.request("PUT", path, {"body": "stall the leader"})
+    # The response never arrives, so the request is only written. The connection stays open.
+    body = b'{"body": "stall the leader"}'
+    head = f"PUT {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {mallory.token}\r\nContent-Length: {len(body)}"
+    mallory.connection.socket.sendall(head.encode() + b"\r\n\r\n" + body)
     exits = [os.pidfd_open(node.pid) for node in cluster.nodes.values()]
     ready = select.select(exits, [], [], 60)[0]
     assert ready, "no node stopped"
