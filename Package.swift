@@ -2,7 +2,24 @@
 
 import PackageDescription
 
-// Shared by every target of ours.
+/// The release variant that `Deploy/build` selects. A plain `swift build` selects none.
+///
+/// A variant changes only the flags of Warbler's own targets, so all variants share the compiled
+/// dependencies.
+let variant = Context.environment["WARBLER_BUILD"]
+
+let (compilerFlags, linkerFlags): ([String], [String]) =
+    switch variant {
+    // The shipping build contains the Swift runtime, and line numbers for crash reports.
+    case "server": (["-static-stdlib", "-Xfrontend", "-gline-tables-only"], ["-static-stdlib"])
+    // The test build has assertions, and the inactive bugs that the simulator must find.
+    case "test": (["-assert-config", "Debug", "-DPLANTED_BUGS"], [])
+    case "fuzz":
+        (["-assert-config", "Debug", "-sanitize=fuzzer,address"], ["-sanitize=fuzzer,address"])
+    default: ([], [])
+    }
+
+/// The settings of every Swift target in this package.
 let settings: [SwiftSetting] = [
     .swiftLanguageMode(.v6),
     .enableUpcomingFeature("ExistentialAny"),
@@ -11,6 +28,7 @@ let settings: [SwiftSetting] = [
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
     .enableUpcomingFeature("InferIsolatedConformances"),
     .treatAllWarnings(as: .error),
+    .unsafeFlags(compilerFlags),
 ]
 
 /// A module without I/O, clock, randomness or `await` (kinds P and R of `Specs/Architecture.md`).
@@ -37,7 +55,7 @@ func tests(
 ) -> Target {
     .testTarget(
         name: name,
-        dependencies: dependencies,
+        dependencies: dependencies + ["CTestParallelism"],
         path: "Tests/\(path)",
         exclude: excluding,
         // Optimising tests takes longer than running them as they are written.
@@ -126,7 +144,7 @@ let package = Package(
         effectful(
             "KeyFiles",
             in: "Store",
-            ["Encryption", "KeyValue", "MessageLog", "CCipher"]
+            ["Encryption", "KeyValue", "MessageLog", "CCipher", "Threads"]
         ),
 
         // MARK: Cluster
@@ -242,7 +260,7 @@ let package = Package(
         effectful(
             "LogFiles",
             in: "Server",
-            ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft"]
+            ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft", "Threads"]
         ),
         effectful(
             "Backups",
@@ -307,6 +325,7 @@ let package = Package(
         ),
 
         // MARK: Tests
+        .target(name: "CTestParallelism", path: "Tests/Parallelism", publicHeadersPath: "."),
         .target(name: "Programs", path: "Tests/Programs", swiftSettings: settings),
         .executableTarget(
             name: "record-forger",
@@ -318,6 +337,19 @@ let package = Package(
             path: "Tests/Integration/Forger",
             swiftSettings: settings + [.unsafeFlags(["-Onone"])]
         ),
+        .target(
+            name: "FuzzTargets",
+            dependencies: [
+                "Primitives", "MatrixModel", "Sync", "Encryption", "Homeserver", "Partitions",
+                "PeerLinks", "AdminProtocol", "HTTPService", "Identity", "Providers",
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOEmbedded", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+            ],
+            path: "Tests/Fuzz/Targets",
+            swiftSettings: settings
+        ),
+        tests("FuzzCorpusTests", at: "Fuzz/Replay", ["FuzzTargets"]),
         tests("MatrixModelTests", at: "Core/MatrixModelTests", ["MatrixModel", "Primitives"]),
         tests("MatrixRulesTests", at: "Core/MatrixRulesTests", ["MatrixRules", "MatrixModel"]),
         tests("RaftTests", at: "Core/RaftTests", ["Raft", "Primitives"]),
@@ -402,7 +434,12 @@ let package = Package(
             ["Backups", "Blobs", "Encryption", "Homeserver", "MessageLog", "Primitives"]
         ),
         tests("ArchitectureTests", at: "Architecture", []),
-        tests("SimulationTests", at: "Simulation", ["Simulator"], excluding: ["planted", "run"]),
+        tests(
+            "SimulationTests",
+            at: "Simulation",
+            ["Simulator"],
+            excluding: ["test_simulation.py"]
+        ),
         tests(
             "MultiRaftTests",
             at: "Cluster/MultiRaftTests",
@@ -467,3 +504,25 @@ let package = Package(
     ],
     cxxLanguageStandard: .cxx17
 )
+
+// Only this variant links libFuzzer.
+if variant == "fuzz" {
+    package.targets.append(
+        .executableTarget(
+            name: "warbler-fuzz",
+            dependencies: ["FuzzTargets"],
+            path: "Tests/Fuzz/Driver",
+            swiftSettings: settings
+        )
+    )
+}
+
+for target in package.targets where target.type == .executable {
+    target.linkerSettings = [.unsafeFlags(linkerFlags)]
+}
+
+// All test targets link into one program. `Deploy/check --only` keeps a single one, so that the
+// program needs only that target's dependencies.
+if let only = Context.environment["WARBLER_TEST_TARGET"] {
+    package.targets.removeAll { $0.isTest && $0.name != only }
+}

@@ -4,20 +4,22 @@
 # shellcheck disable=SC2034
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
-# One configuration serves the tests and everyday work: optimised, assertions on, and with the bugs in it
-# that the simulator has to find (`PlantedBug`), asleep until it wakes one.
+# The program that SwiftPM links from all test targets.
 # shellcheck disable=SC2034
-SWIFT_FLAGS=(-c release -debug-info-format none -Xswiftc -assert-config -Xswiftc Debug -Xswiftc -DPLANTED_BUGS)
+UNIT_TESTS=warblerPackageTests.xctest
 
-# The server that people run is built apart, so that neither build undoes the other: without the
-# assertions and the bugs that are for tests (preconditions stay), and with Swift's runtime inside.
+# The programs that only tests and benchmarks run.
 # shellcheck disable=SC2034
-SERVER_FLAGS=(-c release --static-swift-stdlib --scratch-path .build-server)
+TEST_PROGRAMS=(warbler-sim micro-benchmarks record-forger)
 
-# To build and to run; the last one makes pictures small.
+# The packages needed to build and run the server. libvips-tools creates thumbnails.
 # shellcheck disable=SC2034
 BUILD_PACKAGES=(git g++ librocksdb-dev libargon2-dev libssl-dev liblz4-dev zlib1g-dev libldap-dev
     qrencode libqrencode-dev libfido2-dev libseccomp-dev libvips-tools)
+
+# The packages that the linters, the unit tests and the report need beyond the build.
+# shellcheck disable=SC2034
+CHECK_PACKAGES=(python3 shellcheck curl openssl)
 
 # The given Debian packages that are not installed.
 missing_packages() {
@@ -28,33 +30,78 @@ missing_packages() {
     done
 }
 
-# Installs Debian packages: as root, else by sudo, else prints the line for a person to run.
+# Installs Debian packages as root or with sudo, and starts or enables no service.
+# On failure, prints the command for the user to run and returns 1.
 install_packages() {
-    local wanted=("$@") as=()
+    local sudo=() overrides name status=0
+    printf 'Installing Debian packages: %s\n' "$*"
     if [ "$(id -u)" -ne 0 ]; then
-        if ! command -v sudo >/dev/null; then
-            printf 'Some Debian packages are missing, and sudo is not here. As root, run\n\n'
-            printf '    apt-get install -y %s\n\nand start this again.\n' "${wanted[*]}"
-            return 1
-        fi
-        as=(sudo)
-        # Without a terminal nobody can type a password.
-        [ -t 0 ] || as=(sudo -n)
+        # sudo cannot ask for a password without a terminal.
+        if [ -t 0 ]; then sudo=(sudo); else sudo=(sudo -n); fi
     fi
-    printf 'Installing Debian packages: %s\n' "${wanted[*]}"
-    local command=(env DEBIAN_FRONTEND=noninteractive apt-get install -y -q
-        --no-install-recommends "${wanted[@]}")
-    if ! "${as[@]}" "${command[@]}" >/dev/null 2>&1 </dev/null; then
-        # A list that was never fetched, or is old, is the usual cause.
-        "${as[@]}" apt-get update -q >/dev/null 2>&1 </dev/null || true
-        if ! "${as[@]}" "${command[@]}" </dev/null; then
-            printf '\nThat did not work. As root, run\n\n    apt-get install -y %s\n\n' \
-                "${wanted[*]}"
-            printf 'and start this again.\n'
-            return 1
-        fi
+    # Package scripts start and enable services through these four programs. dpkg finds
+    # replacements that do nothing first in its PATH, so no system file has to change.
+    overrides=$(mktemp -d) || return 1
+    for name in invoke-rc.d update-rc.d deb-systemd-helper deb-systemd-invoke; do
+        ln -s /bin/true "$overrides/$name"
+    done
+    local apt=("${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -q
+        -o Acquire::Retries=0 -o Acquire::http::Timeout=15 -o DPkg::Lock::Timeout=120
+        -o "DPkg::Path=$overrides:/usr/sbin:/usr/bin:/sbin:/bin")
+    local install=("${apt[@]}" install -y --no-install-recommends --no-remove "$@")
+    if ! "${sudo[@]}" true; then
+        status=1
+    elif ! "${install[@]}" >/dev/null 2>&1 </dev/null; then
+        # The usual cause is a package list that is missing or out of date.
+        "${apt[@]}" update >/dev/null 2>&1 </dev/null || true
+        "${install[@]}" >"$overrides/log" 2>&1 </dev/null || {
+            status=1
+            tail -n 5 "$overrides/log"
+        }
     fi
+    rm -rf "$overrides"
+    if [ "$status" -ne 0 ]; then
+        printf 'Cannot install the packages, which requires root and a network. As root, run:\n\n'
+        printf '    apt-get update && apt-get install --no-install-recommends %s\n\n' "$*"
+    fi
+    return "$status"
 }
+
+# Installs those of the given Debian packages that are missing.
+install_missing_packages() {
+    local missing
+    mapfile -t missing < <(missing_packages "$@")
+    [ "${#missing[@]}" -eq 0 ] || install_packages "${missing[@]}"
+}
+
+# Prints the comment at the top of the calling script and exits: with status 0 if the argument is --help.
+show_help() {
+    sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$ROOT/Deploy/${0##*/}"
+    case ${1-} in -h | --help) exit 0 ;; *) exit 64 ;; esac
+}
+
+# Runs `swift build` with the given arguments and prints its progress twice a minute. If the build fails,
+# it prints the errors. The complete output is in .build/last-build.log.
+swift_build() (
+    local log=$ROOT/.build/last-build.log began=$SECONDS next=$((SECONDS + 15)) build step
+    mkdir -p "$ROOT/.build"
+    swift build "$@" >"$log" 2>&1 </dev/null &
+    build=$!
+    trap 'kill "$build" 2>/dev/null; exit 130' INT TERM
+    while kill -0 "$build" 2>/dev/null; do
+        sleep 0.2
+        [ "$SECONDS" -ge "$next" ] || continue
+        next=$((SECONDS + 30))
+        step=$(tr '\r' '\n' <"$log" | grep -oE '^\[[0-9]+/[0-9]+\]' | tail -n 1 | tr -d '[]')
+        printf '  building: %s after %s\n' "${step:-fetching packages}" "$(span $((SECONDS - began)))"
+    done
+    if ! wait "$build"; then
+        grep -E -A 4 '(error|warning):' "$log" | grep -v '^--$' | head -n 120
+        printf 'The build failed. Its complete output is in %s.\n' "$log"
+        return 1
+    fi
+    printf '  built in %s\n' "$(span $((SECONDS - began)))"
+)
 
 # Swift's version as `6 3`; nothing when there is no Swift.
 swift_version() {

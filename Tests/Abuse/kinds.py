@@ -12,8 +12,8 @@ NOTHING = {"types": ["org.warbler.nothing"]}
 
 
 class Kind:
-    def __init__(self, name, body, at_once, per_second, each, crowd):
-        self.name = name
+    def __init__(self, body, at_once, per_second, each, crowd):
+        self.name = body.__name__
         self.body = body
         self.at_once = at_once
         self.per_second = per_second
@@ -27,24 +27,24 @@ class Kind:
         return round(2 * (let_through * self.each + 500_000 + 25_000 * seconds))
 
 
-def kind(name, at_once=0, per_second=0, each=2_000, crowd=0):
+def kind(at_once=0, per_second=0, each=2_000, crowd=0):
     """So many requests are let through at once and later on, which store so many bytes each."""
 
     def register(body):
-        KINDS.append(Kind(name, body, at_once, per_second, each, crowd))
+        KINDS.append(Kind(body, at_once, per_second, each, crowd))
         return body
 
     return register
 
 
-def messages(name, each=2_000):
+def messages(each=2_000):
     """Limited as messages are."""
-    return kind(name, 100, 20, each)
+    return kind(100, 20, each)
 
 
-def others(name, each=2_000):
+def others(each=2_000):
     """Limited as most requests are."""
-    return kind(name, 200, 50, each)
+    return kind(200, 50, each)
 
 
 def query(filter):
@@ -54,55 +54,55 @@ def query(filter):
 # What costs reading
 
 
-@kind("first syncs that are hung up on")
-def first_syncs(hand):
+@kind()
+def abandoned_initial_syncs(hand):
     for _ in hand.rounds():
         hand.hang_up_on("GET", "/sync?timeout=0")
 
 
-@kind("syncs of the full state")
-def full_state(hand):
+@kind()
+def full_state_syncs(hand):
     for _ in hand.rounds():
         hand.ask("GET", "/sync?full_state=true&timeout=0")
 
 
-@kind("syncs whose filter matches nothing")
-def empty_syncs(hand):
+@kind()
+def syncs_whose_filter_matches_nothing(hand):
     chosen = query({"room": {"timeline": NOTHING, "state": NOTHING}})
     for _ in hand.rounds():
         hand.ask("GET", f"/sync?since={hand.world.early}&timeout=0&filter={chosen}")
 
 
-@kind("sliding syncs that want everything from anew, many times over")
-def sliding_syncs(hand):
+@kind()
+def sliding_syncs_from_scratch(hand):
     everything = {"ranges": [[0, 9_999]], "required_state": [["*", "*"]], "timeline_limit": 1_000}
     wishes = {"lists": {str(number): everything for number in range(60)}}
     for _ in hand.rounds():
         hand.ask("POST", "/org.matrix.simplified_msc3575/sync", wishes, api="/_matrix/client/unstable")
 
 
-@kind("history whose filter matches nothing")
-def empty_history(hand):
+@kind()
+def history_whose_filter_matches_nothing(hand):
     path = hand.world.path(hand.world.hall, f"messages?dir=b&limit=1000&filter={query(NOTHING)}")
     for _ in hand.rounds():
         hand.ask("GET", path)
 
 
-@kind("members and state of a large room")
-def large_room(hand):
+@kind()
+def members_and_state_of_a_large_room(hand):
     for turn in hand.rounds():
         hand.ask("GET", hand.world.path(hand.world.hall, ("members", "state")[turn % 2]))
 
 
-@kind("searches of the directory")
-def directory(hand):
+@kind()
+def directory_searches(hand):
     for turn in hand.rounds():
         body = {"limit": 100, "filter": {"generic_search_term": f"nothing {turn}"}}
         hand.ask("POST", "/publicRooms", body)
 
 
-@kind("notifications of which none is wanted")
-def notifications(hand):
+@kind()
+def notifications_whose_filter_matches_nothing(hand):
     for _ in hand.rounds():
         hand.ask("GET", "/notifications?limit=1000&only=highlight")
 
@@ -110,15 +110,15 @@ def notifications(hand):
 # What is written, and kept
 
 
-@messages("bans of strangers", each=10_000)
-def bans(hand):
+@messages(each=10_000)
+def bans_of_non_members(hand):
     path = hand.world.path(hand.world.rooms[11], "ban")
     for turn in hand.rounds():
         hand.ask("POST", path, {"user_id": f"@stranger{turn}:warbler.test", "reason": "x" * 7_000})
 
 
-@messages("one thread without an end, read back with all that relates to it")
-def threads(hand):
+@messages()
+def endless_thread_with_relation_reads(hand):
     root = hand.world.events[0]
     for turn in hand.rounds():
         kind = ("m.thread", "m.reference")[turn % 2]
@@ -129,37 +129,37 @@ def threads(hand):
         hand.ask("GET", f"/rooms/{quote(hand.world.hall)}/threads", api="/_matrix/client/v1")
 
 
-@others("account data written again and again", each=66_000)
-def account_data(hand):
+@others(each=66_000)
+def repeated_account_data_writes(hand):
     for turn in hand.rounds():
         # Every other time what is there already.
         content = {"x": LARGE, "n": turn * (turn % 2)}
         hand.ask("PUT", f"/user/{quote(hand.user)}/account_data/a{turn % 2}", content)
 
 
-@messages("large state events", each=66_000)
-def large_state(hand):
+@messages(each=66_000)
+def large_state_events(hand):
     path = hand.world.path(hand.world.rooms[1], "state/org.warbler.large")
     for turn in hand.rounds():
         hand.ask("PUT", path, {"x": LARGE, "n": turn})
 
 
-@messages("state keys by the thousand")
-def state_keys(hand):
+@messages()
+def thousands_of_state_keys(hand):
     for turn in hand.rounds():
         path = hand.world.path(hand.world.rooms[2], f"state/org.warbler.key/{turn}")
         hand.ask("PUT", path, {"n": turn})
 
 
-@messages("redactions of everything")
-def redactions(hand):
+@messages()
+def redactions_of_every_event(hand):
     for turn in hand.rounds():
         event = hand.world.events[turn % len(hand.world.events)]
         hand.ask("PUT", hand.world.path(hand.world.hall, f"redact/{quote(event)}/r{turn}"), {})
 
 
-@others("push rules and filters, as large as they may be", each=132_000)
-def rules(hand):
+@others(each=132_000)
+def largest_push_rules_and_filters(hand):
     for turn in hand.rounds():
         if turn % 2:
             rule = {"actions": ["notify"], "pattern": f"{turn}" + "*x" * 120}
@@ -169,8 +169,8 @@ def rules(hand):
             hand.ask("POST", f"/user/{quote(hand.user)}/filter", filter)
 
 
-@kind("device keys, always signed anew", 200, 50, each=4_000)
-def device_keys(hand):
+@kind(200, 50, each=4_000)
+def repeated_device_key_uploads(hand):
     device = hand.client.device
     about = {"user_id": hand.user, "device_id": device, "algorithms": [], "keys": {f"ed25519:{device}": "k"}}
     for turn in hand.rounds():
@@ -181,8 +181,8 @@ def device_keys(hand):
         hand.ask("POST", "/keys/upload", body)
 
 
-@others("backups of message keys", each=600_000)
-def key_backups(hand):
+@others(each=600_000)
+def key_backup_uploads(hand):
     version = hand.world.backup
     key = {"first_message_index": 1, "forwarded_count": 0, "is_verified": False, "session_data": {"x": "x" * 500}}
     for turn in hand.rounds():
@@ -193,8 +193,8 @@ def key_backups(hand):
         hand.ask("PUT", f"/room_keys/keys/{quote(hand.world.hall)}?version={version}", {"sessions": sessions})
 
 
-@kind("large files, sent again and again", 50, 2)
-def uploads(hand):
+@kind(50, 2)
+def repeated_large_uploads(hand):
     for turn in hand.rounds():
         hand.ask("POST", "/upload", {"x": LARGE * 50, "n": turn}, api="/_matrix/media/v3")
 
@@ -202,53 +202,53 @@ def uploads(hand):
 # What others notice
 
 
-@others("messages that flood a person's devices", each=66_000)
-def to_device(hand):
+@others(each=66_000)
+def to_device_flood(hand):
     victim = hand.world.neighbour.user
     for turn in hand.rounds():
         hand.ask("PUT", f"/sendToDevice/m.flood/{turn}", {"messages": {victim: {"*": {"x": LARGE}}}})
 
 
-@others("claims of one person's keys")
-def claims(hand):
+@others()
+def one_time_key_claims(hand):
     victim = hand.world.neighbour
     for _ in hand.rounds():
         wish = {victim.user: {victim.device: "signed_curve25519"}}
         hand.ask("POST", "/keys/claim", {"one_time_keys": wish})
 
 
-@kind("typing, and not typing", 20, 1, crowd=30)
-def typing(hand):
+@kind(20, 1, crowd=30)
+def typing_flood(hand):
     path = hand.world.path(hand.world.hall, f"typing/{quote(hand.user)}")
     for turn in hand.rounds():
         hand.ask("PUT", path, {"typing": turn % 2 == 0})
 
 
-@kind("presence that changes all the time", crowd=30)
-def presence(hand):
+@kind(crowd=30)
+def presence_flood(hand):
     path = f"/presence/{quote(hand.user)}/status"
     for turn in hand.rounds():
         words = {"presence": ("online", "offline")[turn % 2], "status_msg": f"{turn} " + "x" * 400}
         hand.ask("PUT", path, words)
 
 
-@others("read markers that go up and down")
-def read_markers(hand):
+@others()
+def oscillating_read_markers(hand):
     path = hand.world.path(hand.world.hall, "read_markers")
     for turn in hand.rounds():
         event = hand.world.events[-1 - turn % 100]
         hand.ask("POST", path, {"m.fully_read": event, "m.read": event, "m.read.private": event})
 
 
-@kind("rooms with a hundred invitations", 10, 0.2, each=110 * 6_000)
-def invitations(hand):
+@kind(10, 0.2, each=110 * 6_000)
+def rooms_with_a_hundred_invitations(hand):
     people = [member.user for member in hand.world.members[:100]]
     for _ in hand.rounds():
         hand.ask("POST", "/createRoom", {"invite": people, "name": "x" * 200})
 
 
-@kind("coming and going", 40, 2, each=6_000)
-def come_and_go(hand):
+@kind(40, 2, each=6_000)
+def repeated_joins_and_leaves(hand):
     room = hand.world.others[hand.number]
     for _ in hand.rounds():
         hand.ask("POST", f"/join/{quote(room)}", {})
@@ -258,8 +258,8 @@ def come_and_go(hand):
 # What needs no account
 
 
-@kind("guessed passwords, names and tokens", 40, 2)
-def guesses(hand):
+@kind(40, 2)
+def guessed_passwords_names_and_tokens(hand):
     for turn in hand.rounds():
         password = ("a long password", "a wrong password")[turn % 2]
         login = {"type": "m.login.password", "password": password}
@@ -275,8 +275,8 @@ def guesses(hand):
                 hand.ask("GET", "/account/whoami", token=f"{hand.client.token[:-4]}{turn % 9_999:04}")
 
 
-@kind("requests that trickle in")
-def trickle(hand):
+@kind()
+def slowly_sent_requests(hand):
     """Heads without an end, and bodies just fast enough."""
     starts = [
         hand.head("GET", "/sync")[:-2],
@@ -303,8 +303,8 @@ def _push(connection, data):
     return True
 
 
-@kind("connections that are opened and left")
-def left_open(hand):
+@kind()
+def idle_connections(hand):
     held = []
     for _ in hand.rounds():
         if connection := hand.open():
@@ -316,7 +316,7 @@ def left_open(hand):
 # Last, for the rooms hear of it for a while
 
 
-@kind("a new name in hundreds of rooms", 10, 0.2, each=300 * 3_000)
-def names(hand):
+@kind(10, 0.2, each=300 * 3_000)
+def display_name_changes_in_hundreds_of_rooms(hand):
     for turn in hand.rounds():
         hand.ask("PUT", f"/profile/{quote(hand.user)}/displayname", {"displayname": f"Mallory {turn}"})

@@ -34,7 +34,7 @@ class Served:
     """Waits in milliseconds, by what was waited for."""
 
     def __init__(self):
-        self.waits = {"send": [], "sync": [], "told": []}
+        self.waits = {"send": [], "sync": [], "delivery": []}
         self.failure = None
 
 
@@ -140,7 +140,7 @@ class Neighbour:
             now, number = time.monotonic(), number + 1
             for found in BODY.finditer(answer):
                 text = found[1].decode()
-                self.served.waits["told"].append((now - self.sent[text]) * 1_000)
+                self.served.waits["delivery"].append((now - self.sent[text]) * 1_000)
                 count += 1
                 if text == last:
                     assert count == len(self.sent), f"{count} of {len(self.sent)} were told"

@@ -66,7 +66,7 @@ enum ModuleTable {
         Module(
             "Store/KeyFiles",
             .effectful,
-            ["Encryption", "KeyValue", "MessageLog", "CCipher"]
+            ["Encryption", "KeyValue", "MessageLog", "CCipher", "Threads"]
         ),
     ]
 
@@ -176,7 +176,7 @@ enum ModuleTable {
         Module(
             "Server/LogFiles",
             .effectful,
-            ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft"]
+            ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft", "Threads"]
         ),
         Module(
             "Server/Backups",

@@ -21,13 +21,11 @@ struct PlantedBugTests {
         }
     }
 
-    @Test("Only the flags of the tests' build set the condition")
+    @Test("Only the test variant of the build sets the condition")
     func whoSetsIt() throws {
-        let flags = try String(
-            contentsOf: SourceTree.root.appendingPathComponent("Deploy/shared.sh"),
-            encoding: .utf8
-        ).split(separator: "\n").filter { $0.contains(Self.condition) }
-        #expect(flags.count == 1 && flags[0].hasPrefix("SWIFT_FLAGS=("))
+        let flags = try PackageManifest.read().split(separator: "\n")
+            .filter { $0.contains(Self.condition) }
+        #expect(flags.count == 1 && flags[0].hasPrefix(#"    case "test": "#))
         let root = SourceTree.root
         var setters: [String] = []
         for folder in ["Deploy", "Tests", ".ci"] {
@@ -40,8 +38,7 @@ struct PlantedBugTests {
                 if text.contains(Self.condition) { setters.append("\(folder)/\(name)") }
             }
         }
-        #expect(setters == ["Deploy/shared.sh"])
-        #expect(try !PackageManifest.read().contains(Self.condition))
+        #expect(setters.isEmpty)
     }
 
     @Test("Each stands in one place")

@@ -1,7 +1,7 @@
 import Simulator
 import Testing
 
-/// `Tests/Simulation/run` tries many seeds; these say what the simulator itself must be.
+/// These tests cover the simulator itself. `test_simulation.py` runs it with many seeds.
 @Suite("Simulated clusters")
 struct SimulationTests {
     private func run(

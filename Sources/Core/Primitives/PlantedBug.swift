@@ -1,6 +1,6 @@
 #if PLANTED_BUGS
 /// Bugs that were put in on purpose, each where somebody could have made it. Only the tests' build has them,
-/// and there they sleep until the simulator wakes one, to find it (`Tests/Simulation/planted`): checks that
+/// and there they sleep until the simulator wakes one, to find it (`Tests/Simulation`): checks that
 /// cannot fail prove nothing.
 package enum PlantedBug: String, CaseIterable, Sendable {
     /// A vote is given and not stored: after a crash, another may be given in the same term.

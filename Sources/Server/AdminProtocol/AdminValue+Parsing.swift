@@ -112,13 +112,26 @@ private struct AdminParser {
 
     private mutating func number() throws(AdminParseError) -> AdminValue {
         let start = position
-        while let byte = next, "+-.eE0123456789".utf8.contains(byte) { position += 1 }
+        // Swift's number parsers accept more than JSON does, for example `01` and `1.`.
+        _ = take(UInt8(ascii: "-"))
+        if !take(UInt8(ascii: "0")) { try skipDigits() }
+        if take(UInt8(ascii: ".")) { try skipDigits() }
+        if take(UInt8(ascii: "e")) || take(UInt8(ascii: "E")) {
+            _ = take(UInt8(ascii: "+")) || take(UInt8(ascii: "-"))
+            try skipDigits()
+        }
         let digits = String(decoding: text[start..<position], as: UTF8.self)
         if let integer = Int64(digits) { return .integer(integer) }
         guard let number = Double(digits), number.isFinite else {
             throw problem("a number is malformed")
         }
         return .number(number)
+    }
+
+    private mutating func skipDigits() throws(AdminParseError) {
+        let start = position
+        while let byte = next, (0x30...0x39).contains(byte) { position += 1 }
+        guard position > start else { throw problem("a number is malformed") }
     }
 
     private mutating func string() throws(AdminParseError) -> String {

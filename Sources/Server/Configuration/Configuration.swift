@@ -24,6 +24,7 @@ package struct Configuration: Sendable, Equatable {
     package var logging = Logging()
     package var metrics = Metrics()
     package var admin = Admin()
+    package var testing = Testing()
 
     package init() {}
 

@@ -67,7 +67,7 @@ struct ConfigurationLoader {
             return
         }
         let lists = ConfigurationSchema.lists
-        let known = ConfigurationSchema.sections.map(\.name) + lists.map(\.name)
+        let known = ConfigurationSchema.allSections.map(\.name) + lists.map(\.name)
         for (key, value) in sections {
             let name = key.string ?? "?"
             if let list = lists.first(where: { $0.name == name }) {

@@ -12,8 +12,11 @@ package enum ConfigurationSchema {
         limits, rateLimits, calls, media, logging, metrics, admin,
     ]
 
+    /// The documented sections and the hidden `testing` section.
+    static let allSections = sections + [testing]
+
     package static let settings: [String: Setting<Configuration>] = Dictionary(
-        uniqueKeysWithValues: sections.flatMap(\.settings).map { ($0.path, $0) }
+        uniqueKeysWithValues: allSections.flatMap(\.settings).map { ($0.path, $0) }
     )
 
     /// Sections with an entry for each thing of their kind.

@@ -29,7 +29,9 @@ extension Configuration {
                 indent: ""
             )
         }
-        for section in ConfigurationSchema.sections {
+        let sections =
+            testing == Testing() ? ConfigurationSchema.sections : ConfigurationSchema.allSections
+        for section in sections {
             if !lines.isEmpty { lines.append("") }
             if commented { lines += ListSection.comment(section.documentation, indent: "") }
             lines.append("\(section.name):")

@@ -137,19 +137,20 @@ package final class Gateway: Sendable {
             syncs.release(user)
         }
         do { try roles.follow(reading) } catch { report(error, "roles") }
-        if reading.presence != nil { turnPresence() }
+        turnPresence()
     }
 
-    /// Who is there reaches others once a second, together.
+    /// Publishes presence changes in batches, if presence is enabled.
     private func turnPresence() {
+        guard let pause = reading.presence?.turnMilliseconds else { return }
         let isTaken = pool.submit { [weak self] in
             guard let self else { return }
             reading.turnPresence()
-            alarms.schedule(afterMilliseconds: 1_000) { [weak self] in self?.turnPresence() }
+            alarms.schedule(afterMilliseconds: pause) { [weak self] in self?.turnPresence() }
         }
         // A pool that is full is a reason to wait, one that stopped is the end: the alarms stop before it.
         if !isTaken {
-            alarms.schedule(afterMilliseconds: 1_000) { [weak self] in self?.turnPresence() }
+            alarms.schedule(afterMilliseconds: pause) { [weak self] in self?.turnPresence() }
         }
     }
 

@@ -95,13 +95,14 @@ final class ServiceCore: Sendable {
         case answer(HTTPResponse, HTTPRequest)
     }
 
-    func plan(_ request: HTTPRequest) -> Plan {
-        var request = request
+    /// Validates a parsed request, applies the headers of trusted proxies and selects the route.
+    func plan(_ parsed: HTTPRequest) -> Plan {
+        // Validation comes first, because `resolved` decodes `X-Forwarded-For` as text.
+        let isValid = !parsed.hasTooManyCombiningMarks
+        var request = isValid ? resolved(parsed) : parsed
         // A preflight asks what browsers may do, which is the same everywhere: no route, no token.
         if request.method == .options { return .answer(HTTPResponse(status: 204), request) }
-        guard !request.hasTooManyCombiningMarks else {
-            return .answer(response(to: .tooManyCombiningMarks), request)
-        }
+        guard isValid else { return .answer(response(to: .tooManyCombiningMarks), request) }
         switch router.match(request.method, request.pathBytes) {
         case .found(let route, let template, let parameters):
             request.template = template
@@ -156,7 +157,8 @@ final class ServiceCore: Sendable {
     }
 
     /// The request as its client sent it, whatever proxies lie between.
-    func resolved(_ request: HTTPRequest, peer: IPAddress) -> HTTPRequest {
+    private func resolved(_ request: HTTPRequest) -> HTTPRequest {
+        let peer = request.remoteAddress
         guard ledger.isTrustedProxy(peer) else {
             nameProxy(peer, request)
             return request

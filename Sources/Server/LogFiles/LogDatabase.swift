@@ -4,6 +4,7 @@ package import MessageLog
 package import MultiRaft
 import Primitives
 package import RocksKeyValue
+import Threads
 
 /// The `log` database of a node that does not run.
 ///
@@ -35,10 +36,7 @@ package struct LogDatabase<Rows: KeyValueReader>: Sendable {
     package init(options: RocksOptions, rows: Rows, mark: Mark?) {
         var options = options
         // A copy lies beside it, on the same disk, also when a link leads there.
-        if let place = realpath(options.path, nil) {
-            options.path = String(cString: place)
-            free(place)
-        }
+        options.path = resolvedPath(options.path) ?? options.path
         self.options = options
         self.rows = rows
         self.mark = mark

@@ -2,7 +2,7 @@ import Glibc
 import Threads
 
 /// Runs a sandboxed program as a filter from standard input to standard output, with a deadline.
-enum ChildProcess {
+package enum ChildProcess {
     struct Failure: Error, CustomStringConvertible {
         /// It gave up by itself.
         var hasGivenUp = false
@@ -13,7 +13,7 @@ enum ChildProcess {
     ///   - arguments: The absolute path of the program, and its arguments.
     ///   - next: the next bytes for it; none at the end.
     ///   - bytesMax: more output is a failure.
-    static func run(
+    package static func run(
         _ arguments: [String],
         in sandbox: Sandbox,
         environment: [String],

@@ -2,7 +2,7 @@ import Blobs
 import Glibc
 
 /// The libvips command-line tools, run in a `Sandbox`. The server never decodes an image itself.
-struct ImageDecoder: Sendable {
+package struct ImageDecoder: Sendable {
     /// The maximum number of pixels that are decoded, summed over the frames of an animation. A
     /// photo of 64 megapixels fits.
     static let pixelLimit = 64 << 20

@@ -1,5 +1,6 @@
 import CSandbox
 import Glibc
+import Threads
 
 /// A Landlock and seccomp policy for programs that process untrusted input.
 ///
@@ -8,7 +9,7 @@ import Glibc
 /// trace another process. It is limited to 1 GiB of address space and 10 seconds of CPU time.
 ///
 /// The type is `@unchecked Sendable` because the C policy is immutable after its creation.
-final class Sandbox: @unchecked Sendable {
+package final class Sandbox: @unchecked Sendable {
     struct Failure: Error, CustomStringConvertible {
         let description: String
     }
@@ -32,7 +33,7 @@ final class Sandbox: @unchecked Sendable {
     ///   - programs: The absolute paths of the programs that may run.
     ///   - secrets: Files and directories that the programs must not be able to read.
     /// - Throws: `Failure` if the kernel lacks a feature, or if a secret is in a library directory.
-    init(programs: [String], protecting secrets: [String]) throws {
+    package init(programs: [String], protecting secrets: [String]) throws {
         let readable = (Self.libraryPaths + programs).compactMap(resolvedPath)
         for secret in secrets.compactMap(resolvedPath) {
             if let parent = readable.first(where: { (secret + "/").hasPrefix($0 + "/") }) {
@@ -76,21 +77,4 @@ final class Sandbox: @unchecked Sendable {
         let action = step.map { String(cString: $0) } ?? "set up the sandbox"
         return Failure(description: "cannot \(action): \(reason)")
     }
-}
-
-/// Returns the absolute path without symbolic links, or nil if the file does not exist.
-private func resolvedPath(_ path: String) -> String? {
-    guard let resolved = realpath(path, nil) else { return nil }
-    defer { free(resolved) }
-    return String(cString: resolved)
-}
-
-/// Calls `body` with a null-terminated array of C strings.
-private func withCStrings<Result>(
-    _ strings: [String],
-    _ body: ([UnsafeMutablePointer<CChar>?]) throws -> Result
-) rethrows -> Result {
-    let pointers = strings.map { strdup($0) }
-    defer { for pointer in pointers { free(pointer) } }
-    return try body(pointers + [nil])
 }

@@ -19,14 +19,13 @@ package final class Thumbnailer: Sendable {
     }
 
     /// Whether this node can create thumbnails.
-    package enum Status: Sendable, Equatable {
-        case sandboxed
+    package enum Status: Sendable {
+        case sandboxed(ImageDecoder)
         case notInstalled
         case noSandbox(reason: String)
     }
 
     package let status: Status
-    private let decoder: ImageDecoder?
 
     private static let threads = 2
     private static let waitingMax = 500
@@ -69,12 +68,11 @@ package final class Thumbnailer: Sendable {
     ///   - key: fresh.
     ///   - secrets: Files and directories that the decoder must not be able to read.
     package init(in folder: BlobFolder, under key: SecretKey, protecting secrets: [String] = []) {
-        var (decoder, status): (ImageDecoder?, Status) = (nil, .notInstalled)
-        do { decoder = try ImageDecoder(protecting: secrets) } catch {
-            status = .noSandbox(reason: "\(error)")
+        switch Result(catching: { try ImageDecoder(protecting: secrets) }) {
+        case .success(let decoder?): status = .sandboxed(decoder)
+        case .success(nil): status = .notInstalled
+        case .failure(let error): status = .noSandbox(reason: "\(error)")
         }
-        self.decoder = decoder
-        self.status = decoder == nil ? status : .sandboxed
         self.folder = folder
         self.key = key
         folder.clear()
@@ -99,7 +97,12 @@ package final class Thumbnailer: Sendable {
     ) async throws -> BlobReader {
         let beginning = try file.read(0..<min(file.size, ImageKind.beginning))
         guard let kind = ImageKind(beginning) else { throw Failure.noPicture }
-        guard let decoder else { throw status == .notInstalled ? Failure.noProgram : .noSandbox }
+        let decoder: ImageDecoder
+        switch status {
+        case .sandboxed(let available): decoder = available
+        case .notInstalled: throw Failure.noProgram
+        case .noSandbox: throw Failure.noSandbox
+        }
         // What is cut out of a moving picture would jump.
         let wish = Wish(blob: blob, size: size, moves: moves && kind.mayMove && !size.isCropped)
         let made: Made

@@ -17,7 +17,8 @@ struct SecurityStatus {
     /// The `security` section of `warbler status`.
     var report: AdminValue {
         let server = configuration.server
-        let warnings = [configuration.mfaWarning, thumbnailWarning].compactMap { $0 }
+        let warnings = [configuration.mfaWarning, thumbnailWarning, configuration.testingWarning]
+            .compactMap { $0 }
         return [
             "mfa_required_for": .string(configuration.effectiveSecondFactorPolicy.rawValue),
             "login_page": .bool(configuration.oauthObstacle == nil),
@@ -30,7 +31,7 @@ struct SecurityStatus {
                 configuration.network.trustedProxies.map { .string($0.description) }
             ),
             "audit_syslog_host": configuration.audit.syslogHost.map { .string($0) } ?? .null,
-            "thumbnails": thumbnails == .sandboxed ? "sandboxed" : "disabled",
+            "thumbnails": thumbnailWarning == nil ? "sandboxed" : "disabled",
             "warnings": .array(warnings.map { .string($0) }),
         ]
     }
@@ -41,6 +42,9 @@ struct SecurityStatus {
         }
         if let warning = thumbnailWarning {
             logger.record(.warning, "thumbnails are disabled", [.reason: LogValue(warning)])
+        }
+        if let warning = configuration.testingWarning {
+            logger.record(.warning, "test-only settings are in use", [.reason: LogValue(warning)])
         }
     }
 

@@ -178,6 +178,7 @@ final class Service: Sendable {
             health: health,
             rotation: rotation,
             directory: files.directory,
+            clockCheckSeconds: configuration.testing.clockCheckSeconds,
             checkCertificate: { door.warnOfCertificate() },
             logger: logger
         )
@@ -191,6 +192,7 @@ final class Service: Sendable {
             source,
             partitions: { upkeep.partitions },
             drills: drills,
+            retrySeconds: configuration.testing.backupRetrySeconds,
             tell: { word in
                 cluster.send(cluster.reachable.map { ($0.node, .backupTroubles(word)) })
             },
@@ -436,11 +438,13 @@ final class Service: Sendable {
         _ fatal: @escaping @Sendable (any Error) -> Void
     ) -> Gateway {
         let logger = self.logger
+        let interval = UInt64(configuration.testing.presenceIntervalMilliseconds)
         let reading = ReadService(
             node,
             settings: ReadSettings(configuration, incarnation: node.incarnation.number),
             feed: feed,
-            presence: configuration.server.presence ? PresenceBoard(node) : nil,
+            presence: configuration.server.presence
+                ? PresenceBoard(node, intervalMilliseconds: interval) : nil,
             // Rows that are not what was written: nothing more is served from them.
             damaged: { fatal($0) },
             failed: { error in

@@ -21,7 +21,6 @@ final class Upkeep: @unchecked Sendable {
     /// Some 200 KB a second: a week for 100 GiB.
     private static let scrubbedRecords = 200
     private static let rotationCheckSeconds = 60
-    private static let clockCheckSeconds = 30
     private static let closedTimeSeconds = 10
     private static let oldFolderSeconds = 3_600
     private static let certificateCheckSeconds = 86_400
@@ -31,6 +30,7 @@ final class Upkeep: @unchecked Sendable {
     private let disk: DiskReserve
     private let health: Health
     private let rotation: KeyRotation
+    private let clockCheckSeconds: Int
     private let checkCertificate: @Sendable () -> Void
     private let logger: Logger
     private let queue = DispatchQueue(label: "wbl-upkeep")
@@ -56,6 +56,7 @@ final class Upkeep: @unchecked Sendable {
         health: Health,
         rotation: KeyRotation,
         directory: String,
+        clockCheckSeconds: Int,
         checkCertificate: @escaping @Sendable () -> Void,
         logger: Logger
     ) {
@@ -65,6 +66,7 @@ final class Upkeep: @unchecked Sendable {
         self.disk = disk
         self.health = health
         self.rotation = rotation
+        self.clockCheckSeconds = clockCheckSeconds
         self.checkCertificate = checkCertificate
         self.logger = logger
     }
@@ -198,7 +200,7 @@ final class Upkeep: @unchecked Sendable {
             return ($0.sinceFlush, $0.sinceStart)
         }
         if age % Self.rotationCheckSeconds == 0 { rotation.rotateIfDue(now: wallMilliseconds()) }
-        if age % Self.clockCheckSeconds == 0 { tellClockTrouble() }
+        if age % clockCheckSeconds == 0 { tellClockTrouble() }
         if age % Self.closedTimeSeconds == 0 { closedTime.note(node) }
         if age % Self.oldFolderSeconds == 0 { RecoveredFolder.removeOld(in: closedTime.directory) }
         if age % Self.certificateCheckSeconds == 0 { checkCertificate() }

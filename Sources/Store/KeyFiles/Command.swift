@@ -1,5 +1,6 @@
 internal import Encryption
 internal import Glibc
+internal import Threads
 
 struct CommandFailure: Error, CustomStringConvertible {
     let description: String
@@ -64,11 +65,10 @@ enum Command {
         defer { posix_spawn_file_actions_destroy(&actions) }
         posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
         posix_spawn_file_actions_adddup2(&actions, output, 1)
-        let argv = arguments.map { strdup($0) } + [nil]
-        let envp = environment.map { strdup($0) } + [nil]
-        defer { for text in argv + envp { free(text) } }
         var process: pid_t = 0
-        let code = posix_spawnp(&process, program, &actions, nil, argv, envp)
+        let code = withCStrings(arguments) { argv in
+            withCStrings(environment) { posix_spawnp(&process, program, &actions, nil, argv, $0) }
+        }
         guard code == 0 else {
             throw CommandFailure("\(program): \(String(cString: strerror(code)))")
         }

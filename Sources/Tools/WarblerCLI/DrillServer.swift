@@ -4,6 +4,7 @@ import Encryption
 import Glibc
 import KeyFiles
 import Synchronization
+import Threads
 
 /// A server that is restored and started in a folder of its own, and leaves nothing behind.
 final class DrillServer {
@@ -139,8 +140,6 @@ final class DrillServer {
         let all =
             ["setpriv", "--pdeathsig", "KILL", OfflineNode.daemonPath, "--config"]
             + [folder + "/warbler.yaml"] + words
-        var arguments: [UnsafeMutablePointer<CChar>?] = all.map { strdup($0) } + [nil]
-        defer { for word in arguments { free(word) } }
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
@@ -158,7 +157,10 @@ final class DrillServer {
         setenv(Self.keyVariable, rootKey, 1)
         defer { unsetenv(Self.keyVariable) }
         var child = pid_t()
-        guard posix_spawnp(&child, all[0], &actions, &attributes, &arguments, environ) == 0 else {
+        let result = withCStrings(all) {
+            posix_spawnp(&child, all[0], &actions, &attributes, $0, environ)
+        }
+        guard result == 0 else {
             throw Trouble(message: "\(all[0]) could not be started")
         }
         return child

@@ -1,5 +1,6 @@
 import AdminProtocol
 import Glibc
+import Threads
 
 /// A stopped node: the daemon's program, which lies beside this one, is run for one command. It
 /// prints the lines that the socket would carry, and refuses when another process has the data.
@@ -56,15 +57,14 @@ struct OfflineNode {
             Self.daemonPath, "--config", configurationFile, "--offline", request.command,
             "--arguments", request.arguments.json(),
         ]
-        var words: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) }
-        words.append(nil)
-        defer { for word in words { free(word) } }
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
         posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO)
         var child = pid_t()
-        let result = posix_spawn(&child, Self.daemonPath, &actions, nil, words, environ)
+        let result = withCStrings(arguments) {
+            posix_spawn(&child, Self.daemonPath, &actions, nil, $0, environ)
+        }
         return result == 0 ? child : nil
     }
 

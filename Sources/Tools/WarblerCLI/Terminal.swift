@@ -1,4 +1,5 @@
 import Glibc
+import Threads
 
 /// What a person sees and types.
 enum Terminal {
@@ -14,11 +15,7 @@ enum Terminal {
     /// `qrencode`: the text itself was printed.
     static func endWithCode(of text: String) {
         guard isatty(STDOUT_FILENO) == 1 else { return }
-        let words: [String] = ["qrencode", "-t", "UTF8", "-m", "2", text]
-        var pointers = words.map { strdup($0) }
-        pointers.append(nil)
-        execvp("qrencode", pointers)
-        for pointer in pointers { free(pointer) }
+        _ = withCStrings(["qrencode", "-t", "UTF8", "-m", "2", text]) { execvp("qrencode", $0) }
     }
 
     private static func write(_ text: String, to descriptor: Int32) {

@@ -1,84 +1,35 @@
 #!/bin/bash
-# Warbler as a peer of the benchmarks: one node or several, everything durable before it is answered.
+# Run one or more Warbler nodes on loopback. Every write is durable before it is acknowledged.
 #   warbler-one.sh setup|start|stop|pids|url WORKDIR
-# Settings (environment at setup; kept in WORKDIR/settings):
-#   PORT          HTTP port on loopback                            (8208)
-#   SERVER_NAME   part of every user ID                            (bench.localhost)
-#   REGISTRATION  open | token | closed                            (open)
-#   RATE_LIMITS   off lifts limits by --bench; on is as delivered  (off)
-#   ENCRYPTION    on; off also switches layer 1 off (--bench only) (on)
-#   NODES         so many on this machine, on PORT and those behind (1)
-#   PARTITIONS    how many, if not as delivered
-# WARBLER_BIN is the folder with warblerd (.build/release of this checkout). A data folder made
-# with --bench opens in no normal start, so a change of settings needs another WORKDIR.
-HERE=$(cd "$(dirname "$0")" && pwd)
-ROOT=$(cd "$HERE/../../.." && pwd)
-COMMON=${WARBLER_SHARED:-$ROOT/../shared}/bench/peers/common.sh
-if [ -f "$COMMON" ]; then
-    # shellcheck source=/dev/null
-    . "$COMMON"
-else
-    set -eu
-    usage() {
-        echo "usage: $0 {setup|start|stop|pids|url} WORKDIR   (settings: see its head)" >&2
-        exit 64
-    }
-    [ $# -ge 2 ] || usage
-    ACTION=$1
-    mkdir -p "$2"
-    DIR=$(cd "$2" && pwd)
-    alive() { [ -f "$DIR/$1.pid" ] && kill -0 "$(head -n1 "$DIR/$1.pid")" 2>/dev/null; }
-    run_daemon() {
-        local name=$1
-        shift
-        if alive "$name"; then
-            echo "$name already runs" >&2
-            return 0
-        fi
-        setsid nohup "$@" >>"$DIR/$name.log" 2>&1 </dev/null &
-        echo $! >"$DIR/$name.pid"
-    }
-    stop_daemon() {
-        alive "$1" || {
-            rm -f "$DIR/$1.pid"
-            return 0
-        }
-        local pid
-        pid=$(head -n1 "$DIR/$1.pid")
-        kill -TERM "$pid" 2>/dev/null || true
-        for _ in $(seq 300); do
-            kill -0 "$pid" 2>/dev/null || break
-            sleep 0.1
-        done
-        if kill -0 "$pid" 2>/dev/null; then kill -KILL "$pid" || true; fi
-        rm -f "$DIR/$1.pid"
-    }
-    pid_list() {
-        local name
-        for name in "$@"; do
-            if [ -f "$DIR/$name.pid" ]; then head -n1 "$DIR/$name.pid"; fi
-        done | paste -sd,
-    }
-fi
-
-if [ -f "$DIR/settings" ] && [ "$ACTION" != setup ]; then
-    # shellcheck source=/dev/null
-    . "$DIR/settings"
-fi
+# Environment variables, which `setup` saves in WORKDIR/settings:
+#   PORT          The HTTP port of the first node; further nodes use the next ports (default: 8208).
+#   PEER_PORT     The cluster port of the first node; further nodes use the next ports (default: PORT+500).
+#   SERVER_NAME   The Matrix server name (default: bench.localhost).
+#   REGISTRATION  open, token or closed (default: open).
+#   RATE_LIMITS   on or off; off passes --bench (default: off).
+#   ENCRYPTION    on or off; off passes --bench-plain, which disables layer 1 (default: on).
+#   NODES         The number of nodes (default: 1).
+#   PARTITIONS    The number of partitions (default: that of warblerd).
+# WARBLER_BIN is the directory that contains warblerd and warbler (default: .build-test). A data
+# directory created with --bench cannot be opened without it, so use a new WORKDIR for new settings.
+# shellcheck source-path=SCRIPTDIR source=common.sh
+. "$(dirname "$0")/common.sh"
+ROOT=$(cd "$(dirname "$0")/../../.." && pwd)
 PORT=${PORT:-8208}
+PEER_PORT=${PEER_PORT:-$((PORT + 500))}
 SERVER_NAME=${SERVER_NAME:-bench.localhost}
 REGISTRATION=${REGISTRATION:-open}
 RATE_LIMITS=${RATE_LIMITS:-off}
 ENCRYPTION=${ENCRYPTION:-on}
 NODES=${NODES:-1}
 PARTITIONS=${PARTITIONS:-}
-WARBLERD=${WARBLER_BIN:-$ROOT/.build/release}/warblerd
+WARBLERD=$(realpath -m "${WARBLER_BIN:-$ROOT/.build-test}")/warblerd
 
 FLAGS=()
 if [ "$RATE_LIMITS" = off ] || [ "$ENCRYPTION" = off ]; then FLAGS+=(--bench); fi
 if [ "$ENCRYPTION" = off ]; then FLAGS+=(--bench-plain); fi
 
-# Node 1 lies in the work directory itself, the others below it, on the ports behind its own.
+# Node 1 uses the work directory itself. The other nodes use subdirectories and the next ports.
 folder() { if [ "$1" = 1 ]; then echo "$DIR"; else echo "$DIR/node$1"; fi; }
 port() { echo $((PORT + $1 - 1)); }
 daemon() { if [ "$1" = 1 ]; then echo warblerd; else echo "warblerd$1"; fi; }
@@ -115,7 +66,6 @@ write_settings() {
 server:
   name: "$SERVER_NAME"
   registration: $REGISTRATION
-  # A token, where one is asked for, stands in a file of its own.
   registration_token_file: $([ "$REGISTRATION" = token ] && echo "\"$DIR/token\"" || echo null)
 listen:
   - address: "127.0.0.1"
@@ -138,9 +88,10 @@ join() {
     local at words=(cluster add "node$1")
     at=$(folder "$1")
     [ ! -f "$at/data/peers" ] || return 0
-    [ -f "$DIR/data/peers" ] || words+=(--address "127.0.0.1:$((PORT + 500))")
+    [ -f "$DIR/data/peers" ] || words+=(--address "127.0.0.1:$PEER_PORT")
     ask 1 "${words[@]}" | sed -n 's/.*"token" *: *"\([^"]*\)".*/\1/p' |
-        "$WARBLERD" --config "$at/warbler.yaml" ${FLAGS[@]+"${FLAGS[@]}"} --join - >/dev/null
+        "$WARBLERD" --config "$at/warbler.yaml" ${FLAGS[@]+"${FLAGS[@]}"} --join - \
+            --host "127.0.0.1:$((PEER_PORT + $1 - 1))" >/dev/null
 }
 
 start_node() {
@@ -163,11 +114,12 @@ wait_whole() {
 case $ACTION in
 setup)
     [ -x "$WARBLERD" ] || {
-        echo "$WARBLERD is not built" >&2
+        echo "$WARBLERD does not exist. Run Deploy/build test, or set WARBLER_BIN." >&2
         exit 1
     }
     cat >"$DIR/settings" <<S
 PORT=$PORT
+PEER_PORT=$PEER_PORT
 SERVER_NAME=$SERVER_NAME
 REGISTRATION=$REGISTRATION
 RATE_LIMITS=$RATE_LIMITS

@@ -1,26 +1,30 @@
 import Foundation
 import Testing
 
-/// Where the data of etcd-io/raft are: `$WARBLER_SHARED/conformance/etcd-raft`, or beside the
-/// package. They are read in place and not part of this package.
+/// The test data of etcd-io/raft, which is not part of this repository.
 enum ConformanceData {
+    /// The directory of the data, found in the same order as in `Tests/fetch-data`:
+    /// `$WARBLER_SHARED`, `../shared`, and then the download cache.
     static let root: URL = {
-        let shared: URL
-        if let path = ProcessInfo.processInfo.environment["WARBLER_SHARED"] {
-            shared = URL(fileURLWithPath: path)
-        } else {
-            // Package/Tests/Conformance/RaftInteraction/Suite.swift
-            var package = URL(fileURLWithPath: #filePath)
-            for _ in 0..<4 { package.deleteLastPathComponent() }
-            shared = package.deletingLastPathComponent().appendingPathComponent("shared")
+        // This file is Tests/Conformance/RaftInteraction/Suite.swift in the package.
+        var package = URL(fileURLWithPath: #filePath)
+        for _ in 0..<4 { package.deleteLastPathComponent() }
+        var copies = [package.deletingLastPathComponent().appendingPathComponent("shared")]
+        if let path = ProcessInfo.processInfo.environment["WARBLER_SHARED"], !path.isEmpty {
+            copies.insert(URL(fileURLWithPath: path), at: 0)
         }
-        return shared.appendingPathComponent("conformance/etcd-raft")
+        let dataSet = "conformance/etcd-raft"
+        return copies.map { $0.appendingPathComponent(dataSet) }.first(where: containsData)
+            ?? package.appendingPathComponent(".build-cache/data/\(dataSet)")
     }()
 
-    static var isPresent: Bool { FileManager.default.fileExists(atPath: root.path) }
+    static var isPresent: Bool { containsData(root) }
 
-    static let missing: Comment =
-        "the interaction data of etcd-io/raft are not there: set WARBLER_SHARED"
+    static let missing: Comment = "the etcd Raft test data is missing: run Tests/fetch-data"
+
+    private static func containsData(_ directory: URL) -> Bool {
+        FileManager.default.fileExists(atPath: directory.appendingPathComponent("testdata").path)
+    }
 
     /// Names of the files in one folder, in order; empty if the data are missing.
     static func files(in folder: String) -> [String] {

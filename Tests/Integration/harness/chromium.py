@@ -7,12 +7,11 @@ import fcntl
 import json
 import os
 import select
-import shutil
 import signal
 import subprocess
 import time
 
-from .node import Missing
+from .prerequisites import program
 
 #: What a busy machine may take for a page.
 SECONDS = 60
@@ -31,9 +30,7 @@ class Chromium:
     `key` is the digest of the one key that it takes certificates of without knowing who signed them."""
 
     def __init__(self, folder, places, key):
-        program = shutil.which("chromium")
-        if not program:
-            raise Missing("chromium is not installed")
+        executable = program("chromium")
         rules = [f"MAP {name} 127.0.0.1:{port}" for name, port in places.items()]
         rules += ["EXCLUDE 127.0.0.1", "MAP * ~NOTFOUND"]
         # It reads descriptor 3 and writes to 4, and ends when the test does.
@@ -41,7 +38,7 @@ class Chromium:
         self.answers, writing = os.pipe()
         ends = [fcntl.fcntl(end, fcntl.F_DUPFD, 10) for end in (theirs, writing)]
         command = [
-            program, "--headless", "--remote-debugging-pipe", f"--user-data-dir={folder}", "--no-sandbox",
+            executable, "--headless", "--remote-debugging-pipe", f"--user-data-dir={folder}", "--no-sandbox",
             "--no-first-run", "--disable-dev-shm-usage", "--disable-background-networking", "--disable-sync",
             "--disable-component-update", "--disable-gpu", "--hide-scrollbars", "--disable-renderer-backgrounding",
             f"--ignore-certificate-errors-spki-list={key}", f"--host-resolver-rules={','.join(rules)}",

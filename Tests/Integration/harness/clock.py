@@ -1,6 +1,7 @@
 """A clock on the wall that is wrong, or ahead of ours by days, for one process."""
 
 from .compiler import compile_c
+from .eventually import eventually
 
 _SOURCE = """
 #define _GNU_SOURCE
@@ -30,9 +31,11 @@ def ahead(context, seconds):
 
 
 def restart_off(cluster, node, seconds):
-    """Starts one of a cluster's nodes again, so many seconds ahead, and waits until this start says that it has noticed."""
+    """Restarts a node with its clock `seconds` ahead, and waits until the node logs the skew."""
     node.stop()
     before = len(node.log_text())
     node.wrapper = ahead(cluster.context, seconds)
+    node.settings = {**node.settings, "testing": {"clock_check_seconds": 5}}
+    node.write_config()
     node.start()
-    cluster.wait_until(lambda _: "E-NODE-CLOCK" in node.log_text()[before:])
+    eventually(lambda: "E-NODE-CLOCK" in node.log_text()[before:], "the node logs E-NODE-CLOCK")

@@ -2,8 +2,8 @@
 
 import json
 import subprocess
-import time
 
+from .eventually import eventually
 from .node import NotReady, binary, free_port
 from .wire import hosts
 
@@ -90,15 +90,13 @@ class Cluster:
         return json.loads(answer.stdout) if answer.returncode == 0 else None
 
     def wait_until(self, holds, node=None, seconds=60):
-        """Asks until the cluster is as it should be: what other nodes know, no event here tells."""
-        deadline = time.monotonic() + seconds
-        while True:
+        """Polls the cluster status on `node` until it satisfies `holds`, and returns that status."""
+
+        def status():
             self.attend()
-            seen = self.status(node)
-            if seen and holds(seen):
-                return seen
-            assert time.monotonic() < deadline, f"the cluster stays as it is: {seen}"
-            time.sleep(0.1)
+            return self.status(node)
+
+        return eventually(status, "the cluster status changes", seconds, until=lambda seen: seen and holds(seen))
 
     def busiest(self):
         """The node that leads where most was recorded: the partition of the room that people talk in."""

@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from .history import Send
-from .node import Missing
+from .prerequisites import not_installed
 
 
 def program():
@@ -17,7 +17,7 @@ def program():
     beside = Path(sys.executable).parent / "matrix-commander"
     found = str(beside) if beside.exists() else shutil.which("matrix-commander")
     if not found:
-        raise Missing("matrix-commander is not installed (requirements.txt)")
+        raise not_installed("The Python package matrix-commander")
     return found
 
 

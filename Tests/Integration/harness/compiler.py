@@ -1,15 +1,13 @@
 """Builds the small C programs and preloaded libraries that tests need."""
 
-import shutil
 import subprocess
 
-from .node import Missing
+from .prerequisites import program
 
 
 def compile_c(context, name, source, *flags):
     """Compiles `source` to the file `name` in the test's scratch directory, and returns its path."""
-    if not (compiler := shutil.which("gcc")):
-        raise Missing("gcc is not installed")
+    compiler = program("gcc")
     output = context.scratch / name
     if not output.exists():
         output.parent.mkdir(exist_ok=True)

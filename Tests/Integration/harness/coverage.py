@@ -44,7 +44,7 @@ operation, of several the one that is most about it; who knows a better one may 
 answers hold is the business of `Server/Reading` and `Core/Sync`, with tests of their own. Every row is also walked
 by `BadInput/BadInputTests` (each field × each bad value), every row that changes something by `Endpoints/RoutingTests`
 (nothing but a proposal leads to a 200), and what the specification has by schemathesis
-(`Tests/Integration/tests/schemas.py`). A path that is not here is answered 404 `M_UNRECOGNIZED`, another method on
+(`Tests/Integration/tests/test_schemas.py`). A path that is not here is answered 404 `M_UNRECOGNIZED`, another method on
 one of these paths 405. `Endpoints/CoverageTests` holds this page against the router, and asks for each operation
 that is [not served](#not-served).
 

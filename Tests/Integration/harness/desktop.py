@@ -1,14 +1,14 @@
 """A screen that nobody sits at, and nheko on it: as Debian ships it, moved by mouse and keys alone."""
 
+import math
 import os
-import shutil
 import signal
 import struct
 import subprocess
-import time
 
+from .eventually import eventually
 from .media import png_of
-from .node import Missing
+from .prerequisites import program
 
 WIDTH, HEIGHT = 1200, 900
 
@@ -18,8 +18,7 @@ class Desktop:
 
     def __init__(self, folder):
         for name in ("Xvfb", "xdotool", "nheko"):
-            if not shutil.which(name):
-                raise Missing(f"{name} is not installed")
+            program(name, name.lower())
         self.folder = folder
         folder.mkdir()
         self.programs = []
@@ -107,9 +106,9 @@ class NewNheko:
         self.opened = desktop.folder / "opened"
         folder = desktop.folder / "programs"
         folder.mkdir()
-        program = folder / "xdg-open"
-        program.write_text(f'#!/bin/sh\necho "$1" >>{self.opened}\n')
-        program.chmod(0o755)
+        opener = folder / "xdg-open"
+        opener.write_text(f'#!/bin/sh\necho "$1" >>{self.opened}\n')
+        opener.chmod(0o755)
         desktop.environment["PATH"] = f"{folder}:{desktop.environment['PATH']}"
         settings = desktop.folder / "config" / "nheko"
         settings.mkdir(parents=True)
@@ -121,31 +120,33 @@ class NewNheko:
 
     def log_in_by_browser(self, url, user):
         """Returns the address that it wants a browser to open."""
-        self._until(lambda: self._has_buttons((485, 570), (645, 570)))
+        self.while_running(lambda: self._has_buttons((485, 570), (645, 570)))
         self.desktop.click((681, 582))
-        self._until(lambda: not self._has_buttons((485, 570)) and self._has_buttons((563, 620)))
+        self.while_running(lambda: not self._has_buttons((485, 570)) and self._has_buttons((563, 620)))
         self.desktop.click((600, 424))
         self.desktop.run("xdotool", "type", user)
         self.desktop.run("xdotool", "key", "Tab")
         # It does not find the server by its name, says so, and asks for the address.
-        self._until(lambda: self._has_buttons((563, 670)) and not self._has_buttons((563, 620)))
+        self.while_running(lambda: self._has_buttons((563, 670)) and not self._has_buttons((563, 620)))
         self.desktop.click((700, 547))
         self.desktop.run("xdotool", "key", "ctrl+a")
         self.desktop.run("xdotool", "type", url)
         self.desktop.run("xdotool", "key", "Tab")
-        self._until(lambda: self._has_buttons((563, 620), (540, 670)))
+        self.while_running(lambda: self._has_buttons((563, 620), (540, 670)))
         self.desktop.click((600, 680))
-        self._until(self.opened.exists)
-        return self.opened.read_text().strip()
+        return self.while_running(lambda: self.opened.exists() and self.opened.read_text().strip())
 
     def _has_buttons(self, *places):
         return self.desktop.shows(self.BUTTON, *places)
 
-    def _until(self, holds):
-        """The test's own time is the limit."""
-        while not holds():
-            assert self.process.poll() is None, "nheko has ended"
-            time.sleep(0.1)
+    def while_running(self, read):
+        """Polls until `read` returns a truthy value, and returns it. Fails if nheko exits first."""
+
+        def checked():
+            assert self.process.poll() is None, "nheko has exited"
+            return read()
+
+        return eventually(checked, "nheko reaches the next step", math.inf)
 
 
 class Nheko:

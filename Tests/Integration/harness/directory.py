@@ -1,12 +1,12 @@
 """A real slapd with people in it, as an ordinary process with a folder of its own."""
 
-import shutil
-import socket
 import subprocess
-import time
 from pathlib import Path
 
-from .node import Missing, free_port
+from .eventually import eventually
+from .node import free_port
+from .prerequisites import program, unpacked_command, unpacked_file
+from .wire import is_listening
 
 SUFFIX = "dc=warbler,dc=test"
 PEOPLE = f"ou=people,{SUFFIX}"
@@ -20,23 +20,21 @@ class Directory:
     """People log in as `uid`, and belong here as long as they have `employeeType: active`. Some are in a `folder`."""
 
     def __init__(self, folder, people):
-        if not Path("/usr/sbin/slapd").exists():
-            raise Missing("slapd is not installed")
+        self.command = unpacked_command("usr/sbin/slapd", "slapd")
+        schemas, modules = unpacked_file("etc/ldap/schema", "slapd"), unpacked_file("usr/lib/ldap", "slapd")
         self.folder = Path(folder)
         self.folder.mkdir(parents=True)
         (self.folder / "data").mkdir()
         self.port, self.tls_port = free_port(), free_port()
         self.process = None
-        # Debian's AppArmor keeps the one in /usr/sbin out of foreign folders.
-        self.program = shutil.copy("/usr/sbin/slapd", self.folder / "slapd")
         self._make_certificate()
         self.conf = self.folder / "slapd.conf"
         # With `bind_anon_dn`, a name with an empty password is let in: what keeps people out is not slapd.
         self.conf.write_text(
-            "\n".join(f"include /etc/ldap/schema/{name}.schema" for name in ("core", "cosine", "inetorgperson"))
+            "\n".join(f'include "{schemas}/{name}.schema"' for name in ("core", "cosine", "inetorgperson"))
             + f"""
-modulepath /usr/lib/ldap
-moduleload back_mdb
+modulepath "{modules}"
+moduleload back_mdb.so
 allow bind_anon_dn
 TLSCertificateFile {self.folder}/cert.pem
 TLSCertificateKeyFile {self.folder}/key.pem
@@ -59,13 +57,11 @@ access to * by dn.exact="{SEARCHER}" read by * none
         folders = {one["folder"] for one in people if "folder" in one}
         top += [f"dn: ou={name},{PEOPLE}\nobjectClass: organizationalUnit\nou: {name}" for name in folders]
         self.places = {one["uid"]: _place(**one) for one in people}
-        self._run([self.program, "-T", "add", "-f", self.conf], top + [_entry(**one) for one in people])
+        self._run([*self.command, "-T", "add", "-f", self.conf], top + [_entry(**one) for one in people])
 
     def _make_certificate(self):
-        if not shutil.which("openssl"):
-            raise Missing("needs openssl")
         command = [
-            "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+            program("openssl"), "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
             "-days", "2", "-subj", "/CN=directory", "-addext", "subjectAltName=IP:127.0.0.1",
             "-keyout", self.folder / "key.pem", "-out", self.authority,
         ]  # fmt: skip
@@ -93,18 +89,16 @@ access to * by dn.exact="{SEARCHER}" read by * none
         places = f"ldap://127.0.0.1:{self.port} ldaps://127.0.0.1:{self.tls_port}"
         with open(self.folder / "log", "ab") as log:
             self.process = subprocess.Popen(
-                [self.program, "-f", self.conf, "-h", places, "-d", "0"],
+                [*self.command, "-f", self.conf, "-h", places, "-d", "0"],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             )  # fmt: skip
-        deadline = time.monotonic() + 30
-        while True:
-            try:
-                socket.create_connection(("127.0.0.1", self.tls_port), 1).close()
-                return self
-            except OSError:
-                assert self.process.poll() is None, f"slapd ended:\n{(self.folder / 'log').read_text()}"
-                assert time.monotonic() < deadline, "slapd is not reachable"
-                time.sleep(0.05)
+
+        def listens():
+            assert self.process.poll() is None, f"slapd exited:\n{(self.folder / 'log').read_text()}"
+            return is_listening(self.tls_port)
+
+        eventually(listens, "slapd listens", 30)
+        return self
 
     def stop(self):
         self.process.terminate()
@@ -121,15 +115,14 @@ access to * by dn.exact="{SEARCHER}" read by * none
 
     def _change(self, record):
         """As LDIF has it. slapd's own tools would give people other IDs."""
-        tool = shutil.which("ldapmodify")
-        if not tool:
-            raise Missing("ldap-utils are not installed")
+        tool = program("ldapmodify", "ldap-utils")
         place = f"ldap://127.0.0.1:{self.port}"
         self._run([tool, "-x", "-H", place, "-D", _ADMIN, "-w", _ADMIN_PASSWORD], [record])
 
     def bind(self, place, password):
         """What the directory itself says to a name and a password: 0 is yes."""
-        words = ["ldapwhoami", "-x", "-H", f"ldap://127.0.0.1:{self.port}", "-D", place, "-w", password]
+        tool = program("ldapwhoami", "ldap-utils")
+        words = [tool, "-x", "-H", f"ldap://127.0.0.1:{self.port}", "-D", place, "-w", password]
         return subprocess.run(words, capture_output=True).returncode
 
     def set_active(self, uid, is_active):

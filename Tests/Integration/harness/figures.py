@@ -34,7 +34,7 @@ def cpu(node):
 def mxload(node, *words):
     program = os.environ.get("MXLOAD")
     if not program:
-        sys.exit("MXLOAD names no program: go build -o mxload ./mxload in the shared bench folder")
+        sys.exit("MXLOAD is not set. Build mxload and set MXLOAD to its path, as described in Tests/Benchmarks/README.md.")
     report = node.root / "mxload.json"
     command = [program, "-base", node.url, "-pids", str(node.pid), "-json", str(report), *words]
     done = subprocess.run(command, capture_output=True, text=True)

@@ -1,9 +1,8 @@
 """Debian's HAProxy, as an ordinary process."""
 
-import shutil
 import subprocess
 
-from .node import Missing
+from .prerequisites import unpacked_command
 
 # With several threads, it drops lines of its log.
 _USUAL = """global
@@ -22,15 +21,13 @@ class HAProxy:
     """`sections` say where it listens, and who is behind it."""
 
     def __init__(self, folder, sections):
-        self.program = shutil.which("haproxy") or shutil.which("haproxy", path="/usr/sbin")
-        if not self.program:
-            raise Missing("haproxy is not installed")
+        self.command = unpacked_command("usr/sbin/haproxy", "haproxy")
         self.settings, self.log = folder / "haproxy.cfg", folder / "haproxy.log"
         self.settings.write_text(f"{_USUAL}{sections}\n")
 
     def __enter__(self):
         with self.log.open("ab") as log:
-            command = [self.program, "-db", "-f", str(self.settings)]
+            command = [*self.command, "-db", "-f", str(self.settings)]
             self.process = subprocess.Popen(command, stdout=log, stderr=subprocess.DEVNULL)
         return self
 

@@ -15,7 +15,7 @@ from .browser import Browser
 from .desk import PASSWORD, PREFIX
 from .matrix import Client
 from .media import png, upload
-from .node import SERVER_NAME, Missing
+from .node import SERVER_NAME
 
 #: Sizes in bytes. Each leaves room for the rest of the request below a default limit.
 IDENTIFIER, EVENT, URL, HEADER = 230, 60_000, 5_000, 30_000
@@ -210,11 +210,8 @@ _HEADERS = ["Cookie", "Origin", "Accept-Language", "Accept-Encoding", "User-Agen
 
 def all_cases():
     """Returns {(method, template): [Case]} with an entry for every endpoint in the gateway's sources."""
-    described, source = routes.load()
-    if source != "the Matrix schemas":
-        raise Missing("the Matrix OpenAPI files are missing (WARBLER_SHARED)")
     by_path = {}
-    for route in described:
+    for route in routes.load():
         by_path.setdefault((route.method, route.path.strip()), route)
     found = {}
     for endpoint in coverage.served():

@@ -9,7 +9,7 @@ import hmac
 import os
 from pathlib import Path
 
-from .node import Missing
+from .prerequisites import not_installed
 
 try:
     from Crypto.Cipher import AES
@@ -67,7 +67,7 @@ class _Ring:
 
     def __init__(self, ring_file, root):
         if AES is None:
-            raise Missing("pycryptodome is not installed (requirements.txt)")
+            raise not_installed("The Python package pycryptodome")
         data = Path(ring_file).read_bytes()
         assert hashlib.sha256(data[:-32]).digest() == data[-32:], "the key ring is damaged"
         reader = _Reader(data[:-32])
@@ -177,7 +177,7 @@ def open_file(path, keys):
 def open_all(node):
     """path → plain bytes, for every database file of a stopped node."""
     if AES is None:
-        raise Missing("pycryptodome is not installed (requirements.txt)")
+        raise not_installed("The Python package pycryptodome")
     root = bytes.fromhex(node.key.read_text().strip())
     keys = data_keys(node.data / "keys" / "KEYRING", root)
     opened = {}

@@ -10,14 +10,15 @@ from pathlib import Path
 from urllib.parse import urlencode, urlsplit
 
 from .browser import _Form
-from .node import Missing
+from .eventually import eventually
+from .prerequisites import program, unpacked_command, unpacked_file
 
-MODEL = Path("/var/lib/lemonldap-ng/conf/lmConf-1.json")
+PACKAGE = "liblemonldap-ng-portal-perl"
 SECRET = "s3"
 APP = """use Plack::Builder; use Lemonldap::NG::Portal::Main;
 my $app = Lemonldap::NG::Portal::Main->run({{configStorage => {{confFile => '{ini}'}}}});
 builder {{ enable 'Plack::Middleware::Static', path => qr{{^/static/}},
-    root => '/usr/share/lemonldap-ng/portal/htdocs'; $app }};
+    root => '{share}/portal/htdocs'; $app }};
 """
 
 
@@ -30,14 +31,13 @@ class Lemonldap:
     `issuer` is its address where a proxy stands before it."""
 
     def __init__(self, folder, port, callback, issuer=None):
-        if not MODEL.exists():
-            raise Missing("lemonldap-ng is not installed")
+        self.command = unpacked_command("usr/bin/plackup", "libplack-perl")
         self.folder, self.port = Path(folder), port
         self.issuer = issuer or f"http://localhost:{port}"
         for name in ("conf", "cache", "sessions", "psessions"):
             (self.folder / name).mkdir(parents=True)
         self.key = self.folder / "key"
-        subprocess.run(["openssl", "genrsa", "-out", self.key, "2048"], check=True, capture_output=True)
+        subprocess.run([program("openssl"), "genrsa", "-out", self.key, "2048"], check=True, capture_output=True)
         self._configure(callback)
         self.process = None
         self.start()
@@ -53,7 +53,8 @@ class Lemonldap:
             "ClientID": "warbler", "ClientSecret": SECRET, "RedirectUris": callback, "IDTokenSignAlg": "RS256",
             "BypassConsent": 1, "UserIDAttr": "uid", "IDTokenForceClaims": 1, "RequirePKCE": 1,
         }  # fmt: skip
-        settings = json.loads(MODEL.read_text()) | {
+        model = unpacked_file("var/lib/lemonldap-ng/conf/lmConf-1.json", PACKAGE)
+        settings = json.loads(model.read_text()) | {
             "portal": self.issuer + "/", "domain": urlsplit(self.issuer).hostname,
             "securedCookie": int(self.issuer.startswith("https:")), "requireToken": 0,
             "authentication": "Demo", "userDB": "Same", "passwordDB": "Demo",
@@ -72,22 +73,26 @@ class Lemonldap:
                 "cache_depth": 3, "directory_umask": "007",
             },
         }  # fmt: skip
-        (self.folder / "conf" / MODEL.name).write_text(json.dumps(settings))
+        (self.folder / "conf" / model.name).write_text(json.dumps(settings))
         self.ini = self.folder / "lemonldap-ng.ini"
-        usual = Path("/etc/lemonldap-ng/lemonldap-ng.ini").read_text()
-        self.ini.write_text(usual.replace("/var/lib/lemonldap-ng", str(self.folder)))
-        (self.folder / "app.psgi").write_text(APP.format(ini=self.ini))
+        share = unpacked_file("usr/share/lemonldap-ng", PACKAGE)
+        ini = unpacked_file("etc/lemonldap-ng/lemonldap-ng.ini", PACKAGE).read_text()
+        ini = ini.replace("/var/lib/lemonldap-ng", str(self.folder))
+        self.ini.write_text(ini.replace("/usr/share/lemonldap-ng", str(share)))
+        (self.folder / "app.psgi").write_text(APP.format(ini=self.ini, share=share))
 
     def start(self):
-        words = ["plackup", "-p", str(self.port), "-o", "127.0.0.1", str(self.folder / "app.psgi")]
+        words = [*self.command, "-p", str(self.port), "-o", "127.0.0.1", str(self.folder / "app.psgi")]
         with (self.folder / "log").open("ab") as log:
             self.process = subprocess.Popen(
                 words, env={**os.environ, "LLNG_DEFAULTCONFFILE": str(self.ini)}, stdout=log, stderr=log
             )
-        end = time.monotonic() + 60
-        while not self._answers():
-            assert time.monotonic() < end and self.process.poll() is None, (self.folder / "log").read_text()[-2000:]
-            time.sleep(0.1)
+
+        def answers():
+            assert self.process.poll() is None, (self.folder / "log").read_text()[-2000:]
+            return self._answers()
+
+        eventually(answers, "LemonLDAP::NG responds")
 
     def _answers(self):
         try:

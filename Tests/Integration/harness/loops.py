@@ -1,20 +1,18 @@
 """A file system in a file: loop-mounted ext4 whose image can be copied at one instant."""
 
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
-from .node import Missing
+from .prerequisites import needs_root, program, unpacked_command, unpacked_file
 
 
 def require():
     """Skips the test where file systems cannot be mounted."""
     if os.geteuid() != 0:
-        raise Missing("needs root to mount file systems")
-    for name in ("mkfs.ext4", "losetup", "mount", "umount"):
-        if not shutil.which(name):
-            raise Missing(f"needs {name}")
+        raise needs_root("mount file systems")
+    for name in ("losetup", "mount", "umount"):
+        program(name, "mount")
 
 
 def _run(*words):
@@ -37,8 +35,9 @@ class LoopDisk:
         with open(self.image, "wb") as file:
             file.truncate(megabytes << 20)
         # Everything is written now: a lazy initialisation would go on writing in the background.
+        settings = unpacked_file("etc/mke2fs.conf", "e2fsprogs")
         _run(
-            "mkfs.ext4", "-q", "-F", "-m", "0",
+            *unpacked_command("sbin/mkfs.ext4", "e2fsprogs", MKE2FS_CONFIG=settings), "-q", "-F", "-m", "0",
             "-E", "lazy_itable_init=0,lazy_journal_init=0,nodiscard", str(self.image),
         )  # fmt: skip
         return self
@@ -50,7 +49,7 @@ class LoopDisk:
             _run("mount", "-o", "noatime", self.device, str(self.mount_point))
         except RuntimeError as problem:
             self.unmount()
-            raise Missing(f"file systems cannot be mounted here: {problem}")
+            raise needs_root("mount a loop device", problem)
         self.mounted = True
         return self
 

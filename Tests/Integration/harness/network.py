@@ -7,10 +7,9 @@ import atexit
 import itertools
 import os
 import random
-import shutil
 import subprocess
 
-from .node import Missing
+from .prerequisites import needs_root, program, unpacked_command
 from .wire import hosts
 
 _numbers = itertools.count(1)
@@ -19,17 +18,16 @@ _numbers = itertools.count(1)
 def _run(*words):
     done = subprocess.run(words, capture_output=True, text=True)
     if done.returncode != 0:
-        raise Missing(f"no network of its own: {' '.join(words)}: {done.stderr.strip()}")
+        raise needs_root("configure a network namespace", f"{' '.join(words)}: {done.stderr}")
 
 
 class Network:
     def __init__(self, has_ipv6=True):
         self.has_ipv6 = has_ipv6
         if os.geteuid() != 0:
-            raise Missing("needs root to make network namespaces")
-        for name in ("ip", "nft"):
-            if not shutil.which(name):
-                raise Missing(f"needs {name}")
+            raise needs_root("create network namespaces")
+        program("ip", "iproute2")
+        self.nft = unpacked_command("usr/sbin/nft", "nftables")
         # Names of interfaces have 15 characters at most.
         self.tag = f"wb{os.getpid() % 1_000_000}{next(_numbers)}"
         self.subnet = f"10.{random.randrange(64, 128)}.{random.randrange(256)}"
@@ -74,8 +72,8 @@ class Network:
             _run(*inside, "sh", "-c", f"[ ! -e {switch} ] || echo 1 >{switch}")
         for device in ("lo", "eth0"):
             _run(*inside, "ip", "link", "set", device, "up")
-        _run(*inside, "nft", "add table inet cuts")
-        _run(*inside, "nft", "add chain inet cuts out { type filter hook output priority 0; }")
+        _run(*inside, *self.nft, "add table inet cuts")
+        _run(*inside, *self.nft, "add chain inet cuts out { type filter hook output priority 0; }")
         return inside, address
 
     def _settle(self, node, address):
@@ -99,7 +97,7 @@ class Network:
         """From now on, nothing that one node sends reaches the other."""
         space, _ = self.places[sender]
         _, address = self.places[receiver]
-        _run("ip", "netns", "exec", space, "nft", f"add rule inet cuts out ip daddr {address} drop")
+        _run("ip", "netns", "exec", space, *self.nft, f"add rule inet cuts out ip daddr {address} drop")
 
     def isolate(self, node):
         """Cuts a node off from all others, both ways."""
@@ -116,4 +114,4 @@ class Network:
 
     def heal(self):
         for space, _ in self.places.values():
-            _run("ip", "netns", "exec", space, "nft", "flush chain inet cuts out")
+            _run("ip", "netns", "exec", space, *self.nft, "flush chain inet cuts out")

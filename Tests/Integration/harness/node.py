@@ -2,16 +2,15 @@
 
 import atexit
 import errno
-import itertools
 import json
 import os
-import random
 import secrets
 import select
 import signal
 import socket
 import subprocess
 import time
+import unittest
 from pathlib import Path
 
 from .wire import Connection, hosts
@@ -43,8 +42,8 @@ def kill_all_started():
     _started.clear()
 
 
-class Missing(Exception):
-    """Something a test needs is not here: the test is skipped, with this reason."""
+class Missing(unittest.SkipTest):
+    """A prerequisite of the test is missing. pytest skips the test and shows the message."""
 
 
 class NotReady(AssertionError):
@@ -56,42 +55,50 @@ class NotReady(AssertionError):
 
 
 def binary(name):
-    """A program of the project: from WARBLER_BIN, else from the checkout's release build."""
+    """Returns the path of one of Warbler's programs in WARBLER_BIN (default: .build-test)."""
     folder = os.environ.get("WARBLER_BIN")
     root = Path(__file__).resolve().parents[3]
-    path = Path(folder) / name if folder else root / ".build" / "release" / name
+    path = Path(folder) / name if folder else root / ".build-test" / name
     if not path.exists():
-        raise Missing(f"{name} is not built (WARBLER_BIN, or .build/release)")
+        raise Missing(f"{name} is not built: run `Deploy/build test` or set WARBLER_BIN")
     return str(path)
 
 
-#: Below those that Linux gives to outgoing connections: one of these may be taken by any client between
-#: a look and a node's start. Tests that run beside each other have a part each: what a stopped node listened
-#: on is nobody else's meanwhile.
-_FIRST_PORT, _PORTS = 10_000, 22_000
-_LANE, _LANES = map(int, os.environ.get("WARBLER_TEST_LANE", "0/1").split("/"))
-#: Each comes once before any comes again: one that was just given out is not listened on yet.
-_PLACES = itertools.cycle(random.sample(range(_PORTS // _LANES), _PORTS // _LANES))
+#: Linux assigns ports from 32768 upwards to outgoing connections, so tests listen below that range.
+_PORTS = range(10_000, 32_000)
+#: One abstract Unix socket for each reserved port. The kernel allows one owner per name and releases the name
+#: when the process exits, so no other test or benchmark takes the port, even while its node is stopped.
+_reservations = []
 
 
-def _is_free(port):
-    with socket.socket() as probe:
-        try:
+def _reserve(port):
+    """Returns false if the port is reserved or in use."""
+    reservation = socket.socket(socket.AF_UNIX)
+    try:
+        reservation.bind(f"\0warbler-test-port-{port}")
+        with socket.socket() as probe:
             probe.bind(("127.0.0.1", port))
-        except OSError as problem:
-            if problem.errno != errno.EADDRINUSE:
-                raise
-            return False
-        return True
+    except OSError as problem:
+        reservation.close()
+        if problem.errno != errno.EADDRINUSE:
+            raise
+        return False
+    _reservations.append(reservation)
+    return True
 
 
 def free_port(count=1):
-    """A port nobody listens on, or the first of so many in a row."""
+    """Reserves `count` consecutive unused ports and returns the first."""
     while True:
-        place = next(_PLACES)
-        port = _FIRST_PORT + _LANE * (_PORTS // _LANES) + place
-        if place + count <= _PORTS // _LANES and all(map(_is_free, range(port, port + count))):
+        port = _PORTS[secrets.randbelow(len(_PORTS) - count + 1)]
+        if all(map(_reserve, range(port, port + count))):
             return port
+
+
+def release_ports():
+    """Releases every port that this process has reserved."""
+    while _reservations:
+        _reservations.pop().close()
 
 
 class Node:
@@ -257,6 +264,10 @@ class Node:
     def connect(self, timeout=30):
         return Connection(self.port, timeout=timeout)
 
+    def status(self):
+        """Returns the output of `warbler status`."""
+        return json.loads(self.cli("status", "--json").stdout)
+
     def log_text(self):
         return self.log.read_text(errors="replace") if self.log.exists() else ""
 
@@ -284,7 +295,7 @@ class Node:
         try:
             text = Path(f"/proc/{self.pid}/smaps_rollup").read_text()
         except PermissionError:
-            raise Missing("only root may look into the daemon's memory")
+            raise Missing("Cannot read the memory statistics of warblerd. Run the tests as root.")
         for line in text.splitlines():
             if line.startswith("Pss:"):
                 return int(line.split()[1]) * 1024

@@ -1,4 +1,4 @@
-"""The Client-Server API as the specification's OpenAPI files have it, in WARBLER_SHARED."""
+"""A reader for the OpenAPI files of the Matrix Client-Server API, which `Tests/fetch-data` provides."""
 
 import os
 import re
@@ -15,10 +15,18 @@ METHODS = ("get", "put", "post", "delete")
 
 
 def folder():
-    """Where the files are, or None."""
-    shared = os.environ.get("WARBLER_SHARED") or Path(__file__).resolve().parents[4] / "shared"
-    found = Path(shared) / "matrix-spec" / "data" / "api" / "client-server"
-    return found if yaml is not None and found.is_dir() else None
+    """Returns the directory of the OpenAPI files, using the same search order as `Tests/fetch-data`.
+
+    Raises `Missing` if the files or PyYAML are not available.
+    """
+    if yaml is None:
+        raise Missing("PyYAML is not installed: run this with .venv-tests/bin/python, which Deploy/test creates")
+    root = Path(__file__).resolve().parents[3]
+    for base in filter(None, (os.environ.get("WARBLER_SHARED"), root.parent / "shared", root / ".build-cache" / "data")):
+        found = Path(base, "matrix-spec", "data", "api", "client-server")
+        if found.is_dir():
+            return found
+    raise Missing("the Matrix OpenAPI files are missing: run Tests/fetch-data")
 
 
 def version():
@@ -62,10 +70,7 @@ class Files:
 
     def paths(self):
         """(whole path, its methods, file) of each path of the API."""
-        where = folder()
-        if where is None:
-            raise Missing("the Matrix schemas are not there: set WARBLER_SHARED")
-        for file in sorted(where.glob("*.yaml")):
+        for file in sorted(folder().glob("*.yaml")):
             document = self.read(file)
             base = document["servers"][0]["variables"]["basePath"]["default"]
             for template, methods in document.get("paths", {}).items():

@@ -2,26 +2,17 @@
 
 import json
 import os
-import shutil
 import subprocess
-import time
 from pathlib import Path
 
-from .node import Missing, free_port
+from .eventually import eventually
+from .node import free_port
+from .prerequisites import not_installed, program, unpacked_command, unpacked_file
 from .sites import Certificate
 
 
 def audit(node, *words, **how):
     return json.loads(node.cli("audit", *map(str, words), "--json", **how).stdout)
-
-
-def eventually(find, what, seconds=60):
-    """What `find` returns once that is something: no event tells that an outbox is empty, or a minute over."""
-    deadline = time.monotonic() + seconds
-    while not (found := find()):
-        assert time.monotonic() < deadline, f"not within {seconds} s: {what}"
-        time.sleep(0.5)
-    return found
 
 
 def lines(node, action, **said):
@@ -37,11 +28,11 @@ def line(node, action, **said):
 
 def proven_by_go(context, export, older):
     """How many lines Go finds in an export, each under its checkpoint, which has grown from the older one."""
-    if not shutil.which("go") or not Path("/usr/share/gocode/src/golang.org/x/mod").exists():
-        raise Missing("golang-go and golang-golang-x-mod-dev are not installed")
+    if not Path("/usr/share/gocode/src/golang.org/x/mod").exists():
+        raise not_installed("The Debian package golang-golang-x-mod-dev")
     places = {"GO111MODULE": "off", "GOPATH": "/usr/share/gocode", "GOCACHE": str(context.scratch / "go")}
     done = subprocess.run(
-        ["go", "run", Path(__file__).with_name("tlogcheck.go"), export, older],
+        [program("go", "golang-go"), "run", Path(__file__).with_name("tlogcheck.go"), export, older],
         env={**os.environ, **places}, capture_output=True, text=True,
     )  # fmt: skip
     assert done.returncode == 0, done.stderr
@@ -52,9 +43,8 @@ class Rsyslog:
     """Takes syslog over TLS from who shows its own certificate."""
 
     def __init__(self, folder):
-        self.program = shutil.which("rsyslogd", path="/usr/sbin:/usr/bin")
-        if not self.program:
-            raise Missing("rsyslog and rsyslog-openssl are not installed")
+        modules = unpacked_file("usr/lib/*/rsyslog", "rsyslog")
+        self.command = [*unpacked_command("usr/sbin/rsyslogd", "rsyslog"), f"-M{modules}/"]
         folder.mkdir()
         self.folder, self.port, self.lives = folder, free_port(), 0
         self.certificate = Certificate(folder, ["localhost"])
@@ -77,7 +67,7 @@ class Rsyslog:
             ruleset(name="record") {{ action(type="omfile" file="{self.folder}/got-{self.lives}" template="parts") }}
             input(type="imtcp" address="127.0.0.1" port="{self.port}" ruleset="record")
         """)
-        self.process = subprocess.Popen([self.program, "-n", "-iNONE", "-f", config], stderr=subprocess.DEVNULL)
+        self.process = subprocess.Popen([*self.command, "-n", "-iNONE", "-f", config], stderr=subprocess.DEVNULL)
         return self
 
     def __exit__(self, *_):
@@ -89,9 +79,9 @@ class Rsyslog:
         found = []
         for file in sorted(self.folder.glob("got-*")):
             for text in file.read_text().split("\n")[:-1]:
-                program, kind, data, said = text.split("|", 3)
+                app_name, kind, data, said = text.split("|", 3)
                 found.append(json.loads(said))
-                assert program == "warbler" and kind == found[-1].get("action", "checkpoint"), text
+                assert app_name == "warbler" and kind == found[-1].get("action", "checkpoint"), text
                 assert kind == "checkpoint" or data == f'[meta sequenceId="{found[-1]["number"]}"]', text
         return found
 

@@ -1,13 +1,13 @@
 """A server on the web: under a name, over TLS, with sites of others around it and a real browser before it."""
 
 import os
-import shutil
 import subprocess
 from contextlib import ExitStack
 from pathlib import Path
 
 from .chromium import Chromium
-from .node import Missing, free_port
+from .node import free_port
+from .prerequisites import needs_root, program
 from .sites import Certificate, Sites
 from .window import Window
 
@@ -24,8 +24,7 @@ class Web:
     `places` are the ports of more sites, by their names."""
 
     def __init__(self, context, settings=None, places=None):
-        if not shutil.which("openssl"):
-            raise Missing("needs openssl")
+        program("openssl")
         pictures = os.environ.get("WARBLER_PICTURES")
         self.pictures = Path(pictures) if pictures else context.scratch / "pictures"
         self.pictures.mkdir(parents=True, exist_ok=True)
@@ -53,7 +52,7 @@ class Web:
         self.node.wrapper = ["unshare", "--mount", "sh", "-c", script, str(hosts), str(self.certificate.chain)]
         tried = subprocess.run([*self.node.wrapper, "true"], capture_output=True, text=True)
         if tried.returncode != 0:
-            raise Missing(f"needs root to make a mount namespace: {tried.stderr.strip()}")
+            raise needs_root("create a mount namespace", tried.stderr)
 
     def __enter__(self):
         with ExitStack() as stack:

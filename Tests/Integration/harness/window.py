@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from .chromium import SECONDS, Refused
-from .node import Missing
+from .prerequisites import not_installed
 
 #: Keys by what they are called: code, number and what they write.
 KEYS = {"Tab": ("Tab", 9, ""), "Enter": ("Enter", 13, "\r"), "Escape": ("Escape", 27, ""), " ": ("Space", 32, " ")}
@@ -20,7 +20,7 @@ def axe():
     """The program that knows what hinders people, as it lies in a package from PyPI."""
     found = importlib.util.find_spec("axe_playwright_python")
     if not found:
-        raise Missing("axe-playwright-python is not installed")
+        raise not_installed("The Python package axe-playwright-python")
     return (Path(found.submodule_search_locations[0]) / "axe.min.js").read_text()
 
 

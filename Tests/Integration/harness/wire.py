@@ -171,3 +171,9 @@ class Connection:
             self._until(b"\r\n", True)
             if size == 0:
                 return body
+
+
+def is_listening(port):
+    """Returns whether a process accepts connections on this loopback port."""
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0

@@ -7,7 +7,7 @@ import KeyFiles
 import Testing
 
 /// Exports and witnesses as real files, of a server that has its keys and says what it likes. That others' programs
-/// read them is seen in `Tests/Integration/tests/record.py`.
+/// read them is seen in `Tests/Integration/tests/test_record.py`.
 @Suite("What proves a record")
 final class ProofTests {
     private let folder = "/tmp/warbler-proof-\(getpid())-\(Entropy.u64())"

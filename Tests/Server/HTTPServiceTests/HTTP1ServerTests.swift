@@ -292,6 +292,11 @@ struct HTTP1ServerTests {
             let client = try test.client()
             try client.send(request)
             #expect(try client.answer()?.text == "9.9.9.9 true")
+            for (marks, status) in [(30, 200), (31, 400)] {
+                let hop = "x" + String(repeating: "\u{301}", count: marks)
+                try client.send("GET /who HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: \(hop)\r\n\r\n")
+                #expect(try client.answer()?.status == status)
+            }
         }
     }
 }

@@ -9,7 +9,7 @@ import HTTPService
     "TLS and HTTP/2 service",
     .serialized,
     .timeLimit(.minutes(5)),
-    .enabled(if: Certificate.hasOpenSSL)
+    .enabled(if: Certificate.hasOpenSSL, Certificate.missingOpenSSL)
 )
 struct HTTP2ServerTests {
     private func with(

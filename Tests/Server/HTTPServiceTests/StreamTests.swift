@@ -201,7 +201,10 @@ struct StreamTests {
         }
     }
 
-    @Test("The same through HTTP/2", .enabled(if: Certificate.hasOpenSSL))
+    @Test(
+        "The same through HTTP/2",
+        .enabled(if: Certificate.hasOpenSSL, Certificate.missingOpenSSL)
+    )
     func http2() async throws {
         let certificate = try Certificate()
         try await TestServer.with(tls: certificate.settings) { test in

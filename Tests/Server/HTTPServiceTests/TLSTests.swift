@@ -3,7 +3,12 @@ import Testing
 
 import HTTPService
 
-@Suite("Certificates", .serialized, .timeLimit(.minutes(5)), .enabled(if: Certificate.hasOpenSSL))
+@Suite(
+    "Certificates",
+    .serialized,
+    .timeLimit(.minutes(5)),
+    .enabled(if: Certificate.hasOpenSSL, Certificate.missingOpenSSL)
+)
 struct TLSTests {
     /// The common name that a new connection is shown.
     private func shown(_ test: TestServer, _ certificate: Certificate) throws -> String {
@@ -84,7 +89,7 @@ struct TLSTests {
         }
     }
 
-    @Test("curl speaks all three kinds", .enabled(if: Certificate.hasCurl))
+    @Test("curl speaks all three kinds", .enabled(if: Certificate.hasCurl, Certificate.missingCurl))
     func curl() async throws {
         let certificate = try Certificate()
         try await TestServer.with(tls: certificate.settings) { test in

@@ -7,8 +7,10 @@ import Synchronization
 /// Who is there, for the clients of this node: a `PresenceBook` that any thread may ask, with a clock and the other
 /// nodes. Nothing of it is ever stored.
 ///
-/// `turn` has to be called about once a second: until then, what people say is known here and told to nobody.
+/// `turn` has to be called every `turnMilliseconds`: until then, what people say is known here and told to nobody.
 package final class PresenceBoard: Sendable {
+    /// The interval at which the owner calls `turn`.
+    package let turnMilliseconds: UInt64
     private let book: Mutex<PresenceBook>
     private let now: @Sendable () -> UInt64
     private let others: @Sendable () -> [NodeID]
@@ -16,27 +18,42 @@ package final class PresenceBoard: Sendable {
 
     /// - Parameters:
     ///   - life: drawn anew at each start.
+    ///   - intervalMilliseconds: The minimum time between two published changes of one user. Syncs are
+    ///     woken at most every two intervals, and a silent node's users go offline after six.
     ///   - now: milliseconds since 1970 of a clock that only goes forward.
     package init(
         of node: NodeID,
         life: UInt32,
+        intervalMilliseconds: UInt64 = 5_000,
         now: @escaping @Sendable () -> UInt64,
         others: @escaping @Sendable () -> [NodeID],
         send: @escaping @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void
     ) {
-        book = Mutex(PresenceBook(of: node, life: life, now: now()))
+        turnMilliseconds = intervalMilliseconds / 5
+        book = Mutex(
+            PresenceBook(
+                of: node,
+                life: life,
+                intervalMilliseconds: intervalMilliseconds,
+                now: now()
+            )
+        )
         self.now = now
         self.others = others
         self.send = send
     }
 
     /// Of a node that has started.
-    package convenience init<Store: KeyValueStore>(_ node: Node<Store>) {
+    package convenience init<Store: KeyValueStore>(
+        _ node: Node<Store>,
+        intervalMilliseconds: UInt64 = 5_000
+    ) {
         let time = node.time
         let (wall, begun) = (time.wall(), time.monotonic())
         self.init(
             of: node.number,
             life: node.random(4).reduce(0) { $0 << 8 | UInt32($1) },
+            intervalMilliseconds: intervalMilliseconds,
             // The machine's date may be set back, and everybody would stay.
             now: { wall + (time.monotonic() - begun) / 1_000_000 },
             others: { node.others },

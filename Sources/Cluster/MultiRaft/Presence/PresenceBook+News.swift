@@ -17,7 +17,7 @@ extension PresenceBook {
     /// again of what changed so shortly before.
     static let slackMilliseconds: UInt64 = 15_000
     /// A person's syncs are woken once in so many milliseconds.
-    static let ringMilliseconds: UInt64 = 10_000
+    private var ringMilliseconds: UInt64 { 2 * intervalMilliseconds }
     /// Of all people, so many at a time.
     static let ringsMax = 200
     private static let ringsLookedAtMax = 10_000
@@ -123,7 +123,7 @@ extension PresenceBook {
             let number = ringsAt
             let checked = people[number].checked
             guard people[number].hears, checked < lastChange,
-                people[number].rung + Self.ringMilliseconds <= now
+                people[number].rung + ringMilliseconds <= now
             else { continue }
             people[number].checked = lastStamp
             guard people[number].rooms.contains(where: { rooms[Int($0)].changed > checked }) else {

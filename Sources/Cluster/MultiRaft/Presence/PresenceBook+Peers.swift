@@ -5,10 +5,8 @@ import Primitives
 /// What nodes tell each other of who is there. Each says what changed, in numbered letters; who missed one, or has just
 /// started, asks for everything.
 extension PresenceBook {
-    /// So often a node says something, if only that it is there.
-    static let letterMilliseconds: UInt64 = 5_000
     /// A node that was silent for so long has nobody any more.
-    static let silenceMilliseconds: UInt64 = 30_000
+    private var silenceMilliseconds: UInt64 { 6 * intervalMilliseconds }
 
     struct Peer: Sendable {
         let life: UInt32
@@ -110,7 +108,7 @@ extension PresenceBook {
 
     /// Gives up who has fallen silent, and says whether all is known that others know.
     mutating func watch(_ others: [NodeID], now: UInt64) {
-        for (node, peer) in peers where peer.heard + Self.silenceMilliseconds <= now {
+        for (node, peer) in peers where peer.heard + silenceMilliseconds <= now {
             peers[node] = nil
             doubt(node, until: now)
         }
@@ -131,11 +129,11 @@ extension PresenceBook {
         guard !others.isEmpty else { return [] }
         var letters: [(to: NodeID, letter: PeerPresence)] = []
         var wants: [NodeID] = []
-        if lastWish + Self.letterMilliseconds <= now {
+        if lastWish + intervalMilliseconds <= now {
             wants = others.filter { peers[$0]?.isBehind ?? true }
             if !wants.isEmpty { lastWish = now }
         }
-        if !outbox.isEmpty || !wants.isEmpty || lastLetter + Self.letterMilliseconds <= now {
+        if !outbox.isEmpty || !wants.isEmpty || lastLetter + intervalMilliseconds <= now {
             lastLetter = now
             for people in parts(of: outbox) {
                 letterNumber += 1

@@ -5,12 +5,11 @@ import Primitives
 /// A value without a clock, in memory only.
 ///
 /// A person has one presence: that of the most active of their devices, wherever those are. Others are told when it
-/// changes, but once in `changeMilliseconds` at most: who flips it all the time is as cheap as who does so now and
+/// changes, but once in `intervalMilliseconds` at most: who flips it all the time is as cheap as who does so now and
 /// then.
 struct PresenceBook: Sendable {
     /// Beyond it, those who are longest gone are forgotten.
     static let peopleMax = 50_000
-    static let changeMilliseconds: UInt64 = 5_000
     /// A client that does not ask again so soon after its last answer is gone.
     static let graceMilliseconds: UInt64 = 30_000
     /// How long it holds what somebody says without syncing.
@@ -100,6 +99,9 @@ struct PresenceBook: Sendable {
     let node: NodeID
     /// Drawn at the start. Places in another one's order are worth little here.
     let life: UInt32
+    /// The minimum time between two published changes of one user, and the maximum time between two
+    /// messages to the other nodes.
+    let intervalMilliseconds: UInt64
     let began: UInt64
     /// What changed before that, nobody remembers.
     var knownSince: UInt64
@@ -139,9 +141,10 @@ struct PresenceBook: Sendable {
     var lastLetter: UInt64 = 0
     var lastWish: UInt64 = 0
 
-    init(of node: NodeID, life: UInt32, now: UInt64) {
+    init(of node: NodeID, life: UInt32, intervalMilliseconds: UInt64, now: UInt64) {
         self.node = node
         self.life = life
+        self.intervalMilliseconds = intervalMilliseconds
         began = now
         knownSince = now
     }
@@ -268,16 +271,16 @@ struct PresenceBook: Sendable {
         if person.own != person.sent || person.status.time != person.sentStatus
             || person.active >= person.sentActive + Self.activityMilliseconds
         {
-            if person.sentTime + Self.changeMilliseconds <= now {
+            if person.sentTime + intervalMilliseconds <= now {
                 send(number, now)
             } else {
-                next = min(next, person.sentTime + Self.changeMilliseconds)
+                next = min(next, person.sentTime + intervalMilliseconds)
             }
         }
         if person.told != presence || person.status.time != person.toldStatus || person.isNew {
             let mayCome = person.told == nil && presence == .offline
             let due = max(
-                stamps[number] + Self.changeMilliseconds,
+                stamps[number] + intervalMilliseconds,
                 mayCome ? began + Self.returnMilliseconds : 0
             )
             if due > now {

@@ -14,7 +14,7 @@ package struct JoinRequest: Hashable, Sendable {
         self.address = address
     }
 
-    func frame(by version: UInt16) -> Frame {
+    package func frame(by version: UInt16) -> Frame {
         var writer = ByteWriter(reserving: 80)
         writer.u16(version)
         writer.blob(secret)
@@ -23,7 +23,7 @@ package struct JoinRequest: Hashable, Sendable {
         return Frame(kind: .join, body: writer.bytes)
     }
 
-    init(_ frame: Frame, by version: UInt16) throws(LinkFailure) {
+    package init(_ frame: Frame, by version: UInt16) throws(LinkFailure) {
         do {
             var reader = ByteReader(frame.body)
             guard try reader.u16() == version else {
@@ -139,7 +139,7 @@ package enum JoinReply: Hashable, Sendable {
 
     static var bytesMax: Int { 8 << 20 }
 
-    var frame: Frame {
+    package var frame: Frame {
         var writer = ByteWriter(reserving: 1 << 10)
         switch self {
         case .admitted(let answer):
@@ -155,7 +155,7 @@ package enum JoinReply: Hashable, Sendable {
         return Frame(kind: .joined, body: writer.bytes)
     }
 
-    init(_ frame: Frame) throws(LinkFailure) {
+    package init(_ frame: Frame) throws(LinkFailure) {
         if let refusal = Refusal(frame) { throw .refused(refusal) }
         guard frame.kind == .joined else { throw .malformed("no answer to a request to join") }
         do {

@@ -21,7 +21,7 @@ package enum LinkProtocol {
 }
 
 /// The first that a node says on a connection that it made. Its own key came with TLS.
-struct Hello: Equatable {
+package struct Hello: Equatable {
     /// A greeting, whatever of it.
     static let bytesMax = 512
 
@@ -34,7 +34,7 @@ struct Hello: Equatable {
     /// Where its sender is reached: a node that moved tells the others by this.
     var address: PeerAddress?
 
-    var frame: Frame {
+    package var frame: Frame {
         var writer = ByteWriter(reserving: 64)
         writer.u16(version)
         writer.u64(cluster.high)
@@ -48,7 +48,7 @@ struct Hello: Equatable {
     }
 
     /// Throws `refused` for what is answered by a refusal.
-    init(_ frame: Frame, by version: UInt16) throws(LinkFailure) {
+    package init(_ frame: Frame, by version: UInt16) throws(LinkFailure) {
         guard frame.kind == .hello else { throw .malformed("no hello") }
         do {
             var reader = ByteReader(frame.body)

@@ -62,10 +62,7 @@ package struct RevokeCredentials: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        try decider.withKey(userID) { decider, key in
-            guard let factors = try decider.factors(of: userID, key) else {
-                return .rejected(.unreadableFactors)
-            }
+        try decider.withFactors(of: userID) { decider, key, factors in
             var facts: [Fact]
             if let passwordHash {
                 facts = [try decider.setPassword(passwordHash, of: userID, key)]

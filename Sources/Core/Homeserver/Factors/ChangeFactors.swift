@@ -40,10 +40,8 @@ package struct ChangeFactors: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        try decider.withKey(userID) { decider, key in
-            guard var factors = try decider.factors(of: userID, key) else {
-                return .rejected(.unreadableFactors)
-            }
+        try decider.withFactors(of: userID) { decider, key, stored in
+            var factors = stored
             let linked = factors.identities
             var gone: Set<String> = []
             for change in changes {
@@ -76,11 +74,22 @@ package struct ChangeFactors: CommandPayload {
 }
 
 extension Decider {
-    /// Returns an account's factors, or nil if they are stored but cannot be decrypted or decoded.
-    func factors(of userID: String, _ key: UserKey) throws -> Factors? {
-        guard let sealed = try rows.sealedFactors(of: userID) else { return Factors() }
-        let bytes = try? ItemSealer.open(sealed, for: .factors(userID), with: key)
-        return bytes.flatMap { try? Factors(versioned: $0[...]) }
+    /// Calls `body` with an account's key and factors, as `withKey` does with the key alone.
+    ///
+    /// Rejects the command if the stored factors cannot be decrypted or decoded.
+    mutating func withFactors(
+        of userID: String,
+        _ body: (inout Self, UserKey, Factors) throws -> Decision
+    ) throws -> Decision {
+        try withKey(userID) { decider, key in
+            guard let sealed = try decider.rows.sealedFactors(of: userID) else {
+                return try body(&decider, key, Factors())
+            }
+            guard let bytes = try? ItemSealer.open(sealed, for: .factors(userID), with: key),
+                let factors = try? Factors(versioned: bytes[...])
+            else { return .rejected(.unreadableFactors) }
+            return try body(&decider, key, factors)
+        }
     }
 
     /// Returns the fact that replaces an account's factors.
@@ -91,7 +100,7 @@ extension Decider {
 }
 
 extension MatrixError {
-    static let unreadableFactors = MatrixError(
+    fileprivate static let unreadableFactors = MatrixError(
         .unknown,
         "What this account is opened by cannot be read here: its row is damaged, or of a newer release",
         status: 500

@@ -66,7 +66,7 @@ extension MatrixIdentifier {
 }
 
 /// Longest identifier in bytes, sigil and domain included (appendices, "Identifier Grammar").
-let identifierBytesMax = 255
+package let identifierBytesMax = 255
 
 extension UnsafeBufferPointer<UInt8> {
     /// Where the colon of `&localpart:domain` stands; nil when the text is too long, begins with

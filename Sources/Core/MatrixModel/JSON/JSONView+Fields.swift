@@ -70,10 +70,16 @@ extension JSONView {
 }
 
 extension MatrixError {
-    /// A text that goes into an event's key, or into one of ours: 255 bytes at most.
-    package static func checkKey(_ text: String, _ name: String) throws(MatrixError) {
-        guard text.utf8.count <= 255 else {
-            throw .tooLarge("\(name) has at most 255 bytes")
+    /// Throws an error with `code` if `text` is longer than `identifierBytesMax`.
+    ///
+    /// - Parameter name: The subject of the error message, such as "A device ID".
+    package static func checkKey(
+        _ text: String,
+        _ name: @autoclosure () -> String,
+        code: MatrixErrorCode = .tooLarge
+    ) throws(MatrixError) {
+        guard text.utf8.count <= identifierBytesMax else {
+            throw MatrixError(code, "\(name()) has at most \(identifierBytesMax) bytes")
         }
     }
 }

@@ -55,7 +55,7 @@ package struct PushEvent: Sendable {
         mentionedUsers = mentions.map { mentions in
             let ids = mentions["user_ids"]?.elements.compactMap { $0.string }
                 // A longer string is not a user ID, and is costly to hash.
-                .filter { $0.utf8.count <= 255 }
+                .filter { $0.utf8.count <= identifierBytesMax }
             return Set((ids ?? []).map(UserID.init(trusted:)))
         }
         mentionsRoom = mentions?["room"]?.bool ?? false

@@ -60,8 +60,6 @@ package struct SlidingWishes: Hashable, Sendable {
     package static let listsMax = 64
     static let rangesMax = 64
     static let subscriptionsMax = 1_000
-    /// The maximum size of every string in a request: IDs, names, types and tokens.
-    package static let stringBytesMax = 255
     static let placeEnd = 1 << 20
 
     package init() {}
@@ -70,7 +68,7 @@ package struct SlidingWishes: Hashable, Sendable {
 extension SlidingWishes {
     package init(parsing view: JSONView) throws(MatrixError) {
         connection = try view.text("conn_id") ?? ""
-        try checkSize(of: connection, in: "conn_id")
+        try MatrixError.checkKey(connection, "conn_id", code: .invalidParam)
         let tooMany = MatrixError.tooLarge(
             "There are at most \(Self.listsMax) lists and \(Self.subscriptionsMax) subscriptions"
         )
@@ -84,7 +82,11 @@ extension SlidingWishes {
         if let wanted = try view.object("room_subscriptions") {
             for member in wanted.members {
                 guard subscriptions.count < Self.subscriptionsMax else { throw tooMany }
-                try checkSize(of: member.key, in: "room_subscriptions")
+                try MatrixError.checkKey(
+                    member.key,
+                    "A key of room_subscriptions",
+                    code: .invalidParam
+                )
                 let detail = try Detail(parsing: member.value, &states)
                 subscriptions.append(Subscription(roomID: member.key, detail: detail))
             }
@@ -93,21 +95,13 @@ extension SlidingWishes {
         if let wish = try extensions.enabled("to_device") {
             let limit = try wish.integer("limit") ?? .max
             let since = try wish.text("since")
-            try checkSize(of: since, in: "since")
+            try MatrixError.checkKey(since ?? "", "since", code: .invalidParam)
             toDevice = ToDevice(since: since, limit: Int(max(limit, 1)))
         }
         wantsKeys = try extensions.enabled("e2ee") != nil
         accountData = try extensions.enabled("account_data").map(Scope.init(parsing:))
         receipts = try extensions.enabled("receipts").map(Scope.init(parsing:))
         typing = try extensions.enabled("typing").map(Scope.init(parsing:))
-    }
-}
-
-private func checkSize(of text: String?, in field: StaticString) throws(MatrixError) {
-    guard text?.utf8.count ?? 0 <= SlidingWishes.stringBytesMax else {
-        throw .invalidParam(
-            "A string in \(field) is longer than \(SlidingWishes.stringBytesMax) bytes"
-        )
     }
 }
 
@@ -168,9 +162,9 @@ extension SlidingWishes.List {
             let end = Int64(SlidingWishes.placeEnd)
             ranges.append(Int(min(ends[0], end))...Int(min(ends[1], end)))
         }
-        guard name.utf8.count <= 255, ranges.count <= SlidingWishes.rangesMax else {
+        guard name.utf8.count <= identifierBytesMax, ranges.count <= SlidingWishes.rangesMax else {
             throw .tooLarge(
-                "A list's name has at most 255 bytes, and it \(SlidingWishes.rangesMax) ranges"
+                "A list's name has at most \(identifierBytesMax) bytes, and it \(SlidingWishes.rangesMax) ranges"
             )
         }
     }
@@ -182,7 +176,9 @@ extension SlidingWishes.Scope {
             guard let names = try view.wishes(name), !names.contains(RequiredState.any) else {
                 return nil
             }
-            for text in names { try checkSize(of: text, in: name) }
+            for text in names {
+                try MatrixError.checkKey(text, "A string in \(name)", code: .invalidParam)
+            }
             return Set(names)
         }
         lists = try names("lists")
@@ -225,7 +221,7 @@ package struct RoomListFilter: Hashable, Sendable {
 
     package func permits(type: String?) -> Bool {
         // A room's type is not bounded and is costly to hash. No filter can contain a longer one.
-        guard type?.utf8.count ?? 0 <= SlidingWishes.stringBytesMax else { return types == nil }
+        guard type?.utf8.count ?? 0 <= identifierBytesMax else { return types == nil }
         if notTypes.contains(type) { return false }
         return types?.contains(type) ?? true
     }
@@ -243,7 +239,9 @@ extension JSONView {
             )
         }
         let types = list.map(\.string)
-        for type in types { try checkSize(of: type, in: name) }
+        for type in types {
+            try MatrixError.checkKey(type ?? "", "A string in \(name)", code: .invalidParam)
+        }
         return Set(types)
     }
 }

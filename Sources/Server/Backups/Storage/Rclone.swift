@@ -220,9 +220,6 @@ package final class Rclone: Sendable {
     }
 
     private static func spawn(_ words: [String], _ variables: [String]) -> pid_t? {
-        var arguments: [UnsafeMutablePointer<CChar>?] = words.map { strdup($0) } + [nil]
-        var environment: [UnsafeMutablePointer<CChar>?] = variables.map { strdup($0) } + [nil]
-        defer { for word in arguments + environment { free(word) } }
         var pid = pid_t()
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
@@ -233,7 +230,9 @@ package final class Rclone: Sendable {
                 posix_spawn_file_actions_addclose(&actions, open)
             }
         }
-        let result = posix_spawnp(&pid, words[0], &actions, nil, &arguments, &environment)
+        let result = withCStrings(words) { argv in
+            withCStrings(variables) { posix_spawnp(&pid, words[0], &actions, nil, argv, $0) }
+        }
         return result == 0 ? pid : nil
     }
 }

@@ -12,10 +12,7 @@ extension Endpoint {
     ) { call in
         _ = try call.ownUser()
         let url = try call.body().text("avatar_url")
-        let limit = call.settings.limits.avatarURLBytes
-        guard url?.utf8.count ?? 0 <= limit else {
-            throw MatrixError.invalidParam("An avatar's address has at most \(limit) bytes")
-        }
+        try call.settings.checkProfile(avatarURL: url)
         try await call.editProfile { $0.avatarURL = url.flatMap { $0.isEmpty ? nil : $0 } }
         return .empty
     }

@@ -14,10 +14,7 @@ extension Endpoint {
     ) { call in
         _ = try call.ownUser()
         let name = try call.body().text("displayname")
-        let limit = call.settings.limits.displayNameBytes
-        guard name?.utf8.count ?? 0 <= limit else {
-            throw MatrixError.invalidParam("A display name has at most \(limit) bytes")
-        }
+        try call.settings.checkProfile(displayName: name)
         try await call.editProfile { $0.displayName = name.flatMap { $0.isEmpty ? nil : $0 } }
         return .empty
     }
@@ -52,8 +49,8 @@ extension Call {
 }
 
 extension GatewaySettings {
-    /// Enforces the size limits of a profile on values that do not come from the profile endpoints.
-    func checkProfile(displayName: String?, avatarURL: String? = nil) throws(MatrixError) {
+    /// Throws `M_INVALID_PARAM` if a display name or an avatar URL exceeds its size limit.
+    func checkProfile(displayName: String? = nil, avatarURL: String? = nil) throws(MatrixError) {
         guard displayName?.utf8.count ?? 0 <= limits.displayNameBytes else {
             throw .invalidParam("A display name has at most \(limits.displayNameBytes) bytes")
         }

@@ -68,7 +68,13 @@ package struct ChunkedDecoder {
             return
         }
         var start = line.lowerBound
-        _ = try FieldParser.parse(bytes, at: &start)
+        let field = try FieldParser.parse(bytes, at: &start)
+        // RFC 9110 §6.5.1 forbids these in a trailer. A proxy could apply them to the message.
+        if field.isNamed("content-length", in: bytes)
+            || field.isNamed("transfer-encoding", in: bytes)
+        {
+            throw .malformed("a trailer contains Content-Length or Transfer-Encoding")
+        }
         trailerBytes += line.count + 2
         trailerFields += 1
         let isTooLarge =
@@ -106,13 +112,36 @@ package struct ChunkedDecoder {
             rest.removeFirst()
         }
         guard digits > 0 else { throw .malformed("a chunk size is no number") }
-        guard let mark = FieldParser.trimmed(rest).first else {
-            guard rest.isEmpty else { throw .malformed("a blank behind a chunk size") }
-            return value
+        while !rest.isEmpty {
+            guard skipExtension(&rest) else { throw .malformed("invalid chunk size or extension") }
         }
-        let isExtension =
-            mark == 0x3b && rest.allSatisfy { $0 >= 0x20 && $0 != 0x7f || $0 == 0x09 }
-        guard isExtension else { throw .malformed("a chunk size is no number") }
         return value
+    }
+
+    /// Consumes `;name`, `;name=token` or `;name="text"` (RFC 9112 §7.1.1), without whitespace.
+    ///
+    /// The server ignores extensions but must validate them. After an unclosed quote, a proxy may
+    /// read past the end of the line and find different chunks.
+    private static func skipExtension(_ rest: inout ArraySlice<UInt8>) -> Bool {
+        func skip(_ character: Unicode.Scalar) -> Bool {
+            guard rest.first == UInt8(ascii: character) else { return false }
+            rest.removeFirst()
+            return true
+        }
+        func skipToken() -> Bool {
+            let count = rest.count
+            rest = rest.drop(while: isTokenByte)
+            return rest.count < count
+        }
+        guard skip(";"), skipToken() else { return false }
+        guard skip("=") else { return true }
+        guard skip("\"") else { return skipToken() }
+        while !skip("\"") {
+            _ = skip("\\")
+            guard let byte = rest.popFirst(), byte >= 0x20 && byte != 0x7f || byte == 0x09 else {
+                return false
+            }
+        }
+        return true
     }
 }

@@ -7,9 +7,10 @@ extension HTTP1Connection {
         else { return false }
         if scanner.isFresh {
             // RFC 9112 §2.2: one empty line before a request is forgiven.
-            if inbox[inboxStart] == 0x0d {
+            if !hasSkippedEmptyLine, inbox[inboxStart] == 0x0d {
                 guard inbox.count - inboxStart > 1 else { return false }
-                if inbox[inboxStart + 1] == 0x0a { inboxStart += 2 }
+                hasSkippedEmptyLine = inbox[inboxStart + 1] == 0x0a
+                if hasSkippedEmptyLine { inboxStart += 2 }
             }
             since = context.wheel.tick
         }
@@ -25,6 +26,7 @@ extension HTTP1Connection {
             return false
         case .complete(let count):
             scanner = HeadScanner()
+            hasSkippedEmptyLine = false
             begin(takeInbox(count))
             return true
         }
@@ -44,9 +46,7 @@ extension HTTP1Connection {
 
     private func begin(_ head: [UInt8]) {
         do throws(HTTPFault) {
-            var parsed = try HeadParser.parse(head, from: peer, isTLS: isTLS)
-            parsed.request = context.service.resolved(parsed.request, peer: peer)
-            try begin(parsed)
+            try begin(HeadParser.parse(head, from: peer, isTLS: isTLS))
         } catch {
             refuse(error)
         }

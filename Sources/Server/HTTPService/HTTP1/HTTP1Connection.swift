@@ -52,6 +52,8 @@ final class HTTP1Connection: WheelEntry {
     var inbox: [UInt8] = []
     var inboxStart = 0
     var scanner = HeadScanner()
+    /// Whether the one empty line that may precede the next request has already been skipped.
+    var hasSkippedEmptyLine = false
     private var isWorking = false
     var isFresh = true
     var inputClosed = false

@@ -108,20 +108,18 @@ final class HTTP2Connection: WheelEntry {
         lastStreamID = id
         do throws(HTTPFault) {
             let parsed = try HTTP2Head.parse(headers.headers, from: peer, settings)
-            let request = context.service.resolved(parsed.request, peer: peer)
-            try begin(request, parsed, endsStream: headers.endStream, id)
+            try begin(parsed, endsStream: headers.endStream, id)
         } catch {
             refuse(error, id, hasMore: !headers.endStream)
         }
     }
 
     private func begin(
-        _ request: HTTPRequest,
         _ parsed: HTTP2Head,
         endsStream: Bool,
         _ id: HTTP2StreamID
     ) throws(HTTPFault) {
-        switch context.service.plan(request) {
+        switch context.service.plan(parsed.request) {
         case .answer(let response, let request):
             bump(context.counters.responsesRefused)
             context.service.accessLog?(

@@ -29,6 +29,16 @@ package struct HTTPRequest: Sendable {
     package var queryBytes: ArraySlice<UInt8> { head[queryRange] }
     package var headerCount: Int { fields.count }
 
+    /// All header fields in the order received. This copies every field; prefer `header(_:)`.
+    package var headers: [HTTPHeader] {
+        fields.map {
+            HTTPHeader(
+                String(decoding: head[$0.name], as: UTF8.self),
+                String(decoding: head[$0.value], as: UTF8.self)
+            )
+        }
+    }
+
     /// The first value of a field, or nil. `name` in lower case.
     package func header(_ name: StaticString) -> String? {
         headerBytes(name).map { String(decoding: $0, as: UTF8.self) }
@@ -40,14 +50,10 @@ package struct HTTPRequest: Sendable {
         return nil
     }
 
-    /// All values of a field in their order, except those that exceed `CombiningMarks.runLimit`.
-    ///
-    /// The server rejects a request with such a value, but it reads `X-Forwarded-For` before that.
+    /// All values of a field in their order.
     package func headerValues(_ name: StaticString) -> [String] {
-        fields.filter {
-            $0.isNamed(name, in: head) && !CombiningMarks.exceedLimit(in: head[$0.value])
-        }
-        .map { String(decoding: head[$0.value], as: UTF8.self) }
+        fields.lazy.filter { $0.isNamed(name, in: head) }
+            .map { String(decoding: head[$0.value], as: UTF8.self) }
     }
 
     /// The token of `Authorization: Bearer …`, or nil. The scheme's case does not matter.

@@ -102,27 +102,27 @@ final class LDAPConnection: @unchecked Sendable {
         isSample: Bool = false,
         withinMilliseconds time: UInt64? = nil
     ) throws(LDAPFailure) -> [LDAPEntry] {
-        var names = settings.attributes.map { strdup($0) } + [nil]
-        defer { for name in names { free(name) } }
         let time = time ?? settings.answerMilliseconds
         // The directory gives up first, if it can.
         var limit = timeval(tv_sec: Swift.max(1, Int(time / 1_000)), tv_usec: 0)
         var answer: OpaquePointer?
         defer { ldap_msgfree(answer) }
-        let result = within(time + 500) {
-            ldap_search_ext_s(
-                handle,
-                settings.base,
-                Int32(warbler_ldap_subtree),
-                filter,
-                &names,
-                0,
-                nil,
-                nil,
-                &limit,
-                Int32(max),
-                &answer
-            )
+        let result = withCStrings(settings.attributes) { names in
+            within(time + 500) {
+                ldap_search_ext_s(
+                    handle,
+                    settings.base,
+                    Int32(warbler_ldap_subtree),
+                    filter,
+                    names,
+                    0,
+                    nil,
+                    nil,
+                    &limit,
+                    Int32(max),
+                    &answer
+                )
+            }
         }
         guard result == LDAP_SUCCESS || result == LDAP_SIZELIMIT_EXCEEDED && isSample else {
             throw failure(result)

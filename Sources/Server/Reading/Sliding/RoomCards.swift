@@ -48,7 +48,7 @@ final class RoomCards: Sendable {
             try? JSONDocument(parsing: $0.content).root
         }
         // No filter matches an over-long type, so the cache only needs to keep it over-long.
-        let type = content?["type"]?.string?.utf8.prefix(SlidingWishes.stringBytesMax + 1)
+        let type = content?["type"]?.string?.utf8.prefix(identifierBytesMax + 1)
         return Nature(
             type: type.map { String(decoding: $0, as: UTF8.self) },
             isEncrypted: try rows.reader.state("m.room.encryption", in: rows.room) != nil

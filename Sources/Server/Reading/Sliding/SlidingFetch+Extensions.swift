@@ -22,7 +22,7 @@ final class DirectRooms {
         let root = content.flatMap { try? JSONDocument(parsing: $0).root }
         let listed = root?.members.flatMap { $0.value.elements.compactMap(\.string) } ?? []
         // A longer string is not a room ID, and is costly to hash.
-        let rooms = Set(listed.filter { $0.utf8.count <= 255 })
+        let rooms = Set(listed.filter { $0.utf8.count <= identifierBytesMax })
         self.rooms = rooms
         return rooms.contains(roomID)
     }

@@ -431,7 +431,7 @@ extension ReadView {
         let content = stored.value.flatMap { try? JSONDocument(parsing: $0).root }
         let keys = content?["ignored_users"].map { $0.members.map(\.key) } ?? []
         // A longer string is not a user ID, and is costly to hash.
-        let users = keys.filter { $0.utf8.count <= 255 }
+        let users = keys.filter { $0.utf8.count <= identifierBytesMax }
         return Stored(value: Set(users).subtracting([user]), index: stored.index)
     }
 }

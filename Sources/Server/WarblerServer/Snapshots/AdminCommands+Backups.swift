@@ -113,11 +113,10 @@ extension AdminCommands {
         do {
             let id = try source.open(given, access: access).prepare(id: Entropy.bytes(16))
             guard access.isEmpty else { return (given, id) }
-            guard let path = realpath(given, nil) else {
+            guard let path = resolvedPath(given) else {
                 throw ArchiveError.foreign(String(cString: strerror(errno)))
             }
-            defer { free(path) }
-            return (String(cString: path), id)
+            return (path, id)
         } catch { throw AdminFailure(code: "E-BACKUP-TARGET", message: "\(given): \(error)") }
     }
 

@@ -34,6 +34,7 @@ final class BackupShipper: @unchecked Sendable {
     private let source: SnapshotSource
     private let partitions: @Sendable () -> [PartitionPicture]
     private let drills: BackupDrills
+    private let retrySeconds: Int
     private let tell: @Sendable (BackupTroubles) -> Void
     private let logger: Logger
     private let queue = DispatchQueue(label: "wbl-backup")
@@ -56,12 +57,14 @@ final class BackupShipper: @unchecked Sendable {
         _ source: SnapshotSource,
         partitions: @escaping @Sendable () -> [PartitionPicture],
         drills: BackupDrills,
+        retrySeconds: Int,
         tell: @escaping @Sendable (BackupTroubles) -> Void,
         logger: Logger
     ) {
         self.source = source
         self.partitions = partitions
         self.drills = drills
+        self.retrySeconds = retrySeconds
         self.tell = tell
         self.logger = logger
     }
@@ -165,6 +168,7 @@ final class BackupShipper: @unchecked Sendable {
                     to: name,
                     by: plan,
                     term: control.term.raw,
+                    retrySeconds: retrySeconds,
                     erasures: { [self] in erasures.load(ordering: .relaxed) },
                     note: { [self] in note($0, of: name) }
                 )

@@ -17,8 +17,6 @@ import Threads
 final class TargetShipper: @unchecked Sendable {
     /// Without news, a manifest says that there was none.
     private static let idleMilliseconds: UInt64 = 300_000
-    /// A target that fails is tried again after this.
-    private static let retryMilliseconds: UInt64 = 10_000
     /// What this node waits for comes by itself, as a rule. Only what takes longer is told.
     private static let patienceMilliseconds: UInt64 = 10_000
     /// While much is shipped, what counts is told so often.
@@ -55,6 +53,8 @@ final class TargetShipper: @unchecked Sendable {
     private let raftTerm: UInt64
     /// The same, and before it which of those that shipped there this cluster is.
     private var term: UInt64
+    /// The delay before a target that failed is retried.
+    private let retryMilliseconds: UInt64
     private let erasures: @Sendable () -> Int
     private let note: @Sendable (String?) -> Void
     private let queue: DispatchQueue
@@ -84,6 +84,7 @@ final class TargetShipper: @unchecked Sendable {
         to target: String,
         by plan: BackupPlan,
         term: UInt64,
+        retrySeconds: Int,
         erasures: @escaping @Sendable () -> Int,
         note: @escaping @Sendable (String?) -> Void
     ) {
@@ -92,6 +93,7 @@ final class TargetShipper: @unchecked Sendable {
         self.plan = plan
         raftTerm = term
         self.term = BackupManifest.firstTerm(of: 1) | term
+        retryMilliseconds = UInt64(retrySeconds) * 1_000
         self.erasures = erasures
         self.note = note
         name = target
@@ -128,7 +130,7 @@ final class TargetShipper: @unchecked Sendable {
                 (newest, based, isBranching, isUntold) = (nil, nil, false, false)
                 media = MediaShipper(source)
                 waitsSince = nil
-                retryAt = monotonicMilliseconds() + Self.retryMilliseconds
+                retryAt = monotonicMilliseconds() + retryMilliseconds
                 if !isOver.load(ordering: .relaxed) { note("\(error)") }
             }
         }

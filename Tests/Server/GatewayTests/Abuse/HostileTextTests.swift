@@ -1,4 +1,5 @@
 import Gateway
+import Homeserver
 import MatrixModel
 import Providers
 import Testing
@@ -48,8 +49,44 @@ struct HostileTextTests {
 
     @Test("A name from LDAP or OpenID Connect with a long run of combining marks is discarded")
     func providerNames() {
-        let person = ForeignPerson(subject: "1", name: marks, displayName: marks)
-        #expect(person?.subject == "1" && person?.name == nil && person?.displayName == nil)
+        let user = ForeignPerson(subject: "1", name: marks, displayName: marks)
+        #expect(user?.subject == "1" && user?.name == nil && user?.displayName == nil)
+    }
+
+    @Test("A passkey ID of more than 1,023 bytes is rejected")
+    func passkeyID() async throws {
+        try await TestServer.run { server in
+            _ = try await server.user("alice")
+            var browser = Browser(server)
+            try await browser.logIn("alice")
+            for (count, status) in [(1_023, 200), (1_024, 400)] {
+                let id = Base64.encode([UInt8](repeating: 1, count: count), urlSafe: true)
+                try await browser.send(["do": "removePasskey", "passkey": id], to: "account")
+                browser.page.expect(status)
+            }
+        }
+    }
+
+    @Test("A provider name or an erasure subject of more than 255 bytes is rejected as too large")
+    func adminArguments() async throws {
+        try await TestServer.run({ $0.secondFactorFor = .nobody }) { server in
+            let owner = try await server.user("olga", as: .owner)
+            _ = try await server.user("alice")
+            let roles = RoleAdministration(server.gateway, by: owner.id)
+            let erasure = try await roles.askToErase(person: "alice")
+            // A value of 255 bytes passes the length check, and then fails for another reason.
+            for count in [255, 256] {
+                let text = String(long.prefix(count))
+                let link = await #expect(throws: MatrixError.self) {
+                    try await AccountAdministration(server.gateway).link("alice", text, "1", true)
+                }
+                #expect(link?.code == (count == 255 ? .invalidParam : .tooLarge))
+                let approval = await #expect(throws: MatrixError.self) {
+                    try await roles.approve(erasure, of: text)
+                }
+                #expect((approval?.code == .tooLarge) == (count == 256))
+            }
+        }
     }
 
     @Test("An oversized identifier or list is rejected before it reaches a command")

@@ -31,9 +31,7 @@ extension TestUser {
 
 @Suite("A device that nobody holds")
 struct DehydratedDeviceTests {
-    @Test(
-        "It takes in what is sent while its user has no other device, until somebody wakes it up"
-    )
+    @Test("A dehydrated device stores to-device messages while its user has no other device")
     func asleep() async throws {
         try await TestServer.run { server in
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))

@@ -4,7 +4,7 @@ import Testing
 
 import Gateway
 
-/// With a directory that works: `Tests/Integration/tests/directory.py`.
+/// With a directory that works: `Tests/Integration/tests/test_directory.py`.
 @Suite("Logging in by a directory", .timeLimit(.minutes(5)))
 struct DirectoryLoginTests {
     private func logIn(

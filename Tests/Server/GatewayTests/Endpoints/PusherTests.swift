@@ -148,6 +148,50 @@ struct PusherTests {
         }
     }
 
+    @Test(
+        "A gateway's response is ignored if it exceeds the limits for untrusted JSON",
+        arguments: ["depth", "combining marks"]
+    )
+    func responseLimits(limit: String) async throws {
+        func rejection(excess: Int) -> HTTPResponse {
+            // The enclosing object is the first of 64 levels.
+            let padding =
+                limit == "depth"
+                ? String(repeating: "[", count: 63 + excess)
+                    + String(repeating: "]", count: 63 + excess)
+                : "\"x" + String(repeating: "\u{301}", count: 30 + excess) + "\""
+            return HTTPResponse(json: Array(#"{"rejected":["key"],"x":\#(padding)}"#.utf8))
+        }
+        try await run { world in
+            let pushing = world.server.pushing()
+            defer { pushing.stop() }
+            let (alice, outside) = (world.alice, world.outside)
+            let (events, event) = AsyncStream.makeStream(of: String.self)
+            world.server.feed.hearAll {
+                for case .user(alice.id, .pushers) in $0 { event.yield("pusher removed") }
+            }
+            var iterator = events.makeAsyncIterator()
+            outside.waitWithAnswer()
+            try await world.bob.say("one", in: world.room, transaction: "1")
+            _ = await outside.next()
+            try await world.bob.say("two", in: world.room, transaction: "2")
+
+            outside.waitWithAnswer()
+            outside.answerLast(rejection(excess: 1))
+            Task {
+                _ = await outside.next()
+                event.yield("second push")
+            }
+            let first = await iterator.next()
+            try #require(first == "second push")
+
+            outside.answerLast(rejection(excess: 0))
+            let second = await iterator.next()
+            #expect(second == "pusher removed")
+            #expect(try await alice.get("/pushers")["pushers"] == [])
+        }
+    }
+
     @Test("A device that is logged out is silent")
     func loggedOut() async throws {
         try await run { world in

@@ -314,7 +314,9 @@ struct AccountRecoveryTests: ProviderVisiting {
         return phone
     }
 
-    /// Makes the user an administrator who invites somebody and logs the CLI in. Returns the server that accepts its commands.
+    /// Makes the user an administrator, creates an invitation link and logs the CLI in.
+    ///
+    /// - Returns: The server that accepts the CLI's commands.
     private func addCLILogin(
         to account: inout Account,
         with phone: Phone

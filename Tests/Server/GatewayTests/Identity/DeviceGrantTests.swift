@@ -9,6 +9,12 @@ struct DeviceGrantTests {
     private let restored = DeviceGrant(key: key, incarnation: 2)
     private let now: UInt64 = 1_700_000_000_000
 
+    @Test("A typed code of more than 128 bytes is discarded")
+    func typedLength() {
+        #expect(DeviceGrant.plain("ab" + String(repeating: "-", count: 126)) == "AB")
+        #expect(DeviceGrant.plain("ab" + String(repeating: "-", count: 127)) == "")
+    }
+
     @Test("A code holds for ten minutes, and not beyond a restore")
     func codes() {
         let (user, device) = grant.codes(for: "here", now: now) {

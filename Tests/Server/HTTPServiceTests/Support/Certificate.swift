@@ -1,5 +1,6 @@
 import Foundation
 import Programs
+import Testing
 
 import HTTPService
 
@@ -83,4 +84,6 @@ final class Certificate: Sendable {
 
     static let hasOpenSSL = FileManager.default.isExecutableFile(atPath: "/usr/bin/openssl")
     static let hasCurl = FileManager.default.isExecutableFile(atPath: "/usr/bin/curl")
+    static let missingOpenSSL: Comment = "openssl is not installed: run `apt-get install openssl`"
+    static let missingCurl: Comment = "curl is not installed: run `apt-get install curl`"
 }

@@ -3,7 +3,7 @@ import Testing
 
 import Providers
 
-/// What needs a directory that works is tried with a real one, in `Tests/Integration/tests/directory.py`.
+/// Tests that need a working LDAP server are in `Tests/Integration/tests/test_directory.py`.
 @Suite("A directory that does not work")
 struct LDAPOutageTests {
     /// As in the daemon: libldap writes to whoever has gone.

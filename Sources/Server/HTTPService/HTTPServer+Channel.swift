@@ -1,0 +1,28 @@
+import Logging
+package import NIOCore
+
+extension HTTPServer {
+    /// Serves HTTP/1 on an existing channel, without a listener and without timeouts.
+    ///
+    /// The fuzzer uses this to run the connection handler on an in-memory channel. Call it on the
+    /// channel's event loop.
+    package static func serveHTTP1(
+        on channel: any Channel,
+        settings: HTTPSettings,
+        router: Router<HTTPRoute>,
+        accessLog: @escaping @Sendable (AccessRecord) -> Void
+    ) throws {
+        let service = ServiceCore(
+            settings: settings,
+            router: router,
+            errorBody: { $0.matrixErrorBody },
+            isQuiet: { _ in false },
+            accessLog: accessLog,
+            logger: Logger(label: "http") { _ in SwiftLogNoOpLogHandler() }
+        )
+        let context = LoopContext(service: service, mailbox: LoopMailbox(channel.eventLoop))
+        try channel.pipeline.syncOperations.addHandler(
+            HTTP1Connection(context: context, peer: .none, isTLS: false)
+        )
+    }
+}

@@ -1,0 +1,116 @@
+"""One ordinary account abuses a three-node cluster that has the default limits.
+
+Meanwhile a second user sends, syncs and holds a long poll, alternating between the abuser's node and another
+node. That user must be served throughout, memory must return to its baseline, and log growth must stay within
+its bound. Each case lasts 5 s. In the long tier it lasts a minute, and the second user's p99 latency must not
+exceed 100 ms.
+"""
+
+import os
+import time
+from pathlib import Path
+
+import pytest
+
+from abuser import Abuser
+from kinds import KINDS
+from neighbour import Neighbour
+from world import World
+
+SECONDS, SECONDS_LONG = 5, 60
+#: The second user's latency limits in milliseconds: for every request, and for the p99 in the long tier.
+LONGEST_WAIT, P99_LONG = 2_000, 100
+#: How far a node's memory may exceed its baseline after a case, and how long it may take to fall to that level.
+#: The read caches are full by then, and the allocator retains about as much again.
+MEMORY_MORE, MEMORY_SECONDS = 400 << 20, 20
+#: One case that reads and one that writes.
+IN_CI = ("sliding_syncs_from_scratch", "large_state_events")
+
+
+def memory(node):
+    """Returns the resident set size in bytes."""
+    fields = Path(f"/proc/{node.pid}/statm").read_text().split()
+    return int(fields[1]) * os.sysconf("SC_PAGE_SIZE")
+
+
+def log_size(node):
+    """Returns the total size of the log's files, which the node may create and delete meanwhile."""
+    total = 0
+    for entry in os.scandir(node.data / "log"):
+        try:
+            total += entry.stat().st_size
+        except FileNotFoundError:
+            pass
+    return total
+
+
+@pytest.fixture(scope="module")
+def world(module_context):
+    return World(module_context)
+
+
+@pytest.fixture(scope="module")
+def baseline(world):
+    """Each node's memory before the first case."""
+    return {node: memory(node) for node in world.cluster.nodes.values()}
+
+
+@pytest.fixture
+def nodes(world):
+    """The cluster's nodes. A node that exits during one case is restarted for the next."""
+    nodes = list(world.cluster.nodes.values())
+    yield nodes
+    if world.cluster.running() != nodes:
+        world.cluster.has_service_manager = True
+        world.cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+
+
+def settle(baseline):
+    """Waits for memory to fall, for which there is no event. Returns a description and whether it fell."""
+    begun = time.monotonic()
+
+    def excess():
+        return max(memory(node) - held for node, held in baseline.items())
+
+    first = now = excess()
+    while now > MEMORY_MORE and time.monotonic() < begun + MEMORY_SECONDS:
+        time.sleep(0.1)
+        now = excess()
+    text = f"memory {first / 2**20:+.0f} MiB"
+    if first > MEMORY_MORE:
+        text += f", {now / 2**20:+.0f} after {time.monotonic() - begun:.1f} s"
+    return text, now <= MEMORY_MORE
+
+
+@pytest.mark.serial
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize(
+    "kind", [pytest.param(kind, id=kind.name, marks=[pytest.mark.ci] if kind.name in IN_CI else []) for kind in KINDS]
+)
+def test_abuse_leaves_latency_memory_and_log_growth_bounded(kind, module_context, world, baseline, nodes):
+    seconds = module_context.pick(SECONDS, SECONDS_LONG)
+    log_sizes = [log_size(node) for node in nodes]
+    neighbour = Neighbour(world, kind.crowd)
+    abuser = Abuser(world, kind)
+    neighbour.begin()
+    abuser.begin()
+    time.sleep(seconds)
+    try:
+        served = neighbour.end()
+    finally:
+        statuses = abuser.end()
+    for node in nodes:
+        assert node.is_running(), f"node {node.root.name} has exited"
+
+    checks = []
+    for name, waits in served.waits.items():
+        p50, p99, longest = (waits[min(int(len(waits) * part), len(waits) - 1)] for part in (0.5, 0.99, 1))
+        is_within = longest <= LONGEST_WAIT and (not module_context.long or p99 <= P99_LONG or name == "delivery")
+        checks.append((f"{name} {p50:.0f}, {p99:.0f}, {longest:.0f} ms", is_within))
+    checks.append(settle(baseline))
+    growth = max(log_size(node) - size for node, size in zip(nodes, log_sizes))
+    bound = kind.log_bytes(seconds)
+    checks.append((f"log {growth / 1e6:+.1f} of {bound / 1e6:.1f} MB", growth <= bound))
+    module_context.note("; ".join([*(text for text, _ in checks), statuses]))
+    exceeded = [text for text, is_within in checks if not is_within]
+    assert not exceeded, "; ".join(exceeded)

@@ -1,0 +1,23 @@
+import Foundation
+import FuzzTargets
+import Testing
+
+@Suite("Fuzz corpus")
+struct CorpusTests {
+    private static let corpus = URL(filePath: #filePath).deletingLastPathComponent()
+        .deletingLastPathComponent().appending(path: "Corpus")
+
+    @Test("Every seed and regression input passes its target", arguments: FuzzTarget.allCases)
+    func replay(target: FuzzTarget) throws {
+        let files = try FileManager.default.contentsOfDirectory(
+            at: Self.corpus.appending(path: target.rawValue),
+            includingPropertiesForKeys: nil
+        )
+        #expect(!files.isEmpty)
+        for file in files {
+            #expect(throws: Never.self, "\(file.lastPathComponent)") {
+                try target.check(Array(try Data(contentsOf: file)))
+            }
+        }
+    }
+}

@@ -1,0 +1,32 @@
+"""Polling for state that no event announces, such as the view of another node or the result of background work."""
+
+import asyncio
+import time
+
+
+def eventually(read, description, seconds=60, *, until=bool, interval=0.1):
+    """Calls `read` until its result satisfies `until`, and returns that result.
+
+    After `seconds`, it fails with `description`, which states the expected condition, and the last result. With
+    `math.inf`, only the test's time limit applies. An exception from `read` or `until` fails the test at once, so
+    polling never hides an error.
+    """
+    deadline = time.monotonic() + seconds
+    while not until(value := read()):
+        _check(deadline, seconds, description, value)
+        time.sleep(interval)
+    return value
+
+
+async def eventually_async(read, description, seconds=60):
+    """Like `eventually`, but other tasks run between the calls of `read`."""
+    deadline = time.monotonic() + seconds
+    while not (value := read()):
+        _check(deadline, seconds, description, value)
+        await asyncio.sleep(0.05)
+    return value
+
+
+def _check(deadline, seconds, description, value):
+    if time.monotonic() >= deadline:
+        raise AssertionError(f"Expected within {seconds} s: {description}. Last value: {value!r}")

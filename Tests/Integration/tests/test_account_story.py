@@ -1,0 +1,116 @@
+"""How somebody gets in, and gets back in: in a real browser, from an invitation to logging out everywhere."""
+
+import hmac
+import json
+import time
+from base64 import b32decode
+
+import pytest
+
+from harness.browser import answer
+from harness.matrix import Refused
+from harness.web import SERVER, Web
+
+from .test_login_page import allow, log_in
+from .test_oauth import PASSWORD, App, device_of
+
+ACCOUNT = f"{SERVER}/_matrix/client/unstable/warbler/account"
+
+
+class AuthenticatorApp:
+    """What a phone shows for a key that was typed in (RFC 6238)."""
+
+    def __init__(self, key):
+        self.key = b32decode(key.replace(" ", ""))
+        self.last = 0
+
+    def code(self):
+        """One that was not shown before; after the present one comes the next, for which the phone's clock is ahead."""
+        self.last = max(int(time.time()) // 30, self.last + 1)
+        digest = hmac.digest(self.key, self.last.to_bytes(8, "big"), "sha1")
+        start = digest[-1] & 15
+        return f"{(int.from_bytes(digest[start:start + 4], 'big') & 0x7FFF_FFFF) % 1_000_000:06}"
+
+
+def press(window, words):
+    with window.arriving():
+        window.choose(words)
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(240)
+def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(context):
+    with Web(context) as web:
+        port = web.node.port
+        link = json.loads(web.node.cli("user", "invite", "anna", "--json").stdout)["link"]
+        anna = web.window(width=700)
+        anna.plug_in_security_key()
+        anna.open(link)
+        web.look(anna, "1-invitation")
+        log_in(anna, "password")
+        web.look(anna, "2-weak-password")
+        log_in(anna, PASSWORD)
+        web.look(anna, "3-account")
+
+        press(anna, "Set up an authenticator app")
+        web.look(anna, "4-authenticator")
+        phone = AuthenticatorApp(anna.run("document.querySelector('code').innerText"))
+        anna.click("#code")
+        log_in(anna, "000000")
+        web.look(anna, "5-wrong-code")
+        log_in(anna, phone.code())
+        web.look(anna, "6-recovery-codes")
+        written = anna.run("[...document.querySelectorAll('li code')].map(each => each.innerText)")
+        press(anna, "I have written it down")
+        press(anna, "Add a passkey or security key")
+        web.look(anna, "7-passkey")
+        anna.click("#name")
+        log_in(anna, "The blue one")
+        web.look(anna, "8-account")
+        press(anna, "Log out of this page")
+        web.look(anna, "9-logged-out")
+
+        def log_in_app(device, second_step):
+            app = App([port], device, App.site)
+            anna.open(app.address())
+            log_in(anna, "anna", PASSWORD)
+            web.look(anna, f"10-{device}")
+            second_step()
+            token = app.exchange(answer(allow(anna, app))["code"])["access_token"]
+            assert device_of(port, token) == device
+            # Else the app's page, if it is late, is taken for the next one.
+            anna.wait("Page.frameNavigated", lambda event: event["frame"]["url"].startswith(app.redirect))
+            anna.open(ACCOUNT)
+            press(anna, "Log out of this page")
+            return token
+
+        tokens = [
+            log_in_app("PHONE", lambda: log_in(anna, phone.code())),
+            log_in_app("LAPTOP", lambda: press(anna, "Use a passkey or security key")),
+        ]
+
+        # The phone is gone, and the key was in the same bag.
+        borrowed = web.window(width=340, dark=True)
+        borrowed.open(ACCOUNT)
+        log_in(borrowed, "anna", PASSWORD)
+        borrowed.choose("I do not have it with me")
+        borrowed.click("#recovery")
+        log_in(borrowed, written[3])
+        web.look(borrowed, "11-account")
+        press(borrowed, "Log out everywhere")
+        web.look(borrowed, "12-logged-out")
+        for token in tokens:
+            try:
+                device_of(port, token)
+            except Refused as refused:
+                assert refused.errcode == "M_UNKNOWN_TOKEN", refused
+            else:
+                raise AssertionError("a device is still logged in")
+        for window in (anna, borrowed):
+            window.open(ACCOUNT)
+            assert "Log out" not in window.text, window.text
+        log_in(borrowed, "anna", PASSWORD)
+        borrowed.choose("I do not have it with me")
+        borrowed.click("#recovery")
+        log_in(borrowed, written[3])
+        assert "wrong, or was used before" in borrowed.text, borrowed.text

@@ -1,0 +1,247 @@
+"""`warbler login`: the commands of one's role, from one's own desk."""
+
+import json
+from urllib.parse import urlencode
+
+import pytest
+
+from harness import clock
+from harness.browser import Browser
+from harness.cluster import Cluster
+from harness.desk import PASSWORD, PREFIX, PUBLIC, Desk, ask, codes_on
+from harness.eventually import eventually
+from harness.matrix import Client
+from harness.network import Network
+from harness.node import free_port
+from harness.sites import Certificate
+from harness.web import Web
+
+from .test_login_page import PEOPLE, log_in
+
+SETTINGS = {"partitions": {"count": 4}, "server": PUBLIC}
+
+
+def post(node, endpoint, source=None, **fields):
+    with node.connect() as connection:
+        connection.source = source
+        return connection.request("POST", PREFIX + endpoint, urlencode({"client_id": "warbler", **fields}).encode())
+
+
+def redeem(node, codes, **more):
+    grant = "urn:ietf:params:oauth:grant-type:device_code"
+    return post(node, "token", grant_type=grant, device_code=codes["device_code"], **more)
+
+
+def refused(desk, *words, saying, status=1):
+    done = desk.cli(*words, check=False)
+    assert done.returncode == status and saying in done.stderr, done
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(120)
+def test_support_auditor_and_moderator_administer_remotely_over_tls(context):
+    with Network() as network:
+        host, port = f"{network.subnet}.1", free_port()
+        certificate = Certificate(context.scratch, [host, "127.0.0.1"])
+        other = Certificate(context.scratch, ["other.example"])
+        node = context.node(settings={**SETTINGS, "server": {"public_base_url": f"https://{host}:{port}"}})
+        tls = {"port": port, "tls_certificate_file": str(certificate.chain), "tls_key_file": str(certificate.key)}
+        node.listen += [{"address": host, **tls}, {"address": "127.0.0.1", **tls}]
+        node.write_config()
+        node.start()
+        there, address = network.machine("office")
+        server = [f"{host}:{port}", "--ca", str(certificate.chain)]
+        roles = {"sam": "support", "aud": "auditor", "mod": "moderator", "adam": "administrator"}
+        sam, aud, mod, adam = (Desk(context, node, name, server, there).hire(role) for name, role in roles.items())
+        anna = Client.register(node.port, "anna")
+        anna.post(anna.room_path(anna.create_room(), "report"), {"reason": "unkind"})
+        for name in ("anna", "adam"):
+            node.cli("user", "lock", name)
+
+        refused(sam, "login", server[0], saying="--ca", status=69)
+        refused(sam, "login", server[0], "--ca", str(other.chain), saying="not trusted", status=69)
+        # Whoever forges what a name stands for has a certificate for that address.
+        refused(Desk(context, node, "near"), "login", f"localhost:{port}", *server[1:], saying="another name", status=69)
+        refused(sam, "login", f"http://{host}:{node.port}", saying="this machine only", status=64)
+
+        said = sam.log_in().cli("user", "unlock", "anna").stderr
+        assert f"At https://{host}:{port} as {sam.user} (support)." in said, said
+        anna.sync()
+        refused(sam, "user", "unlock", "adam", saying="E-ACCESS-DENIED")
+
+        def found(*words):
+            return aud.json("audit", "list", "--who", "sam", "--action", *words)["lines"]
+
+        aud.log_in()
+        lines = eventually(lambda: found("user.unlock"), "both unlocks are logged", until=lambda lines: len(lines) >= 2)
+        assert {(line["outcome"], line["subject"], line["role"], line["address"]) for line in lines} == {
+            ("done", anna.user, "support", address),
+            ("refused", adam.user, "support", address),
+        }, lines
+        lines = eventually(lambda: [one for one in found("login") if one.get("method") == "warbler"], "the login is logged")
+        assert [(line["role"], line["address"]) for line in lines] == [("support", address)], lines
+
+        (report,) = mod.log_in().json("report", "list")["reports"]
+        for words in ("user unlock adam", "user lock anna", "role give anna support", "keys rotate",
+                      "access deny 10.0.0.0/8", f"report close {report['id']}"):  # fmt: skip
+            refused(aud, *words.split(), saying="E-ACCESS-DENIED")
+        mod.cli("report", "close", report["id"])
+        assert json.loads(node.cli("report", "list", "--json").stdout)["reports"] == []
+
+        # What takes its time says how far it is.
+        node.cli("user", "unlock", "adam")
+        said = adam.log_in().cli("log", "verify").stderr
+        assert "partitions_done" in said, said
+        assert not [desk.name for desk in (sam, aud, mod, adam) if desk.token in node.log_text()]
+        node.stop()
+
+
+@pytest.mark.timeout(90)
+def test_phished_device_code_gives_the_attacker_no_access(context):
+    guesses = {"failed_login_per_second": 0.001, "failed_login_burst": 5}
+    server = {**PUBLIC, "second_factor_for": "nobody"}
+    node = context.node(settings={**SETTINGS, "server": server, "rate_limits": guesses}).start()
+    olga, sam = Desk(context, node, "olga").hire("owner"), Desk(context, node, "sam").hire("support")
+    # From far away, and from the next desk. She reads no warning.
+    for source in ("127.0.0.9", None):
+        codes = post(node, "device", source).json()
+        link, before = codes["verification_uri_complete"], redeem(node, codes).json()
+        assert before["error"] == "authorization_pending", before
+        own, browser = sam.prove(link), olga.prove(link)
+        assert (b"another network" in browser.page.body) == bool(source), browser.page.body
+        (answer,) = codes_on(browser.fill())
+        assert own.fill().status == 400, "two have one code"
+        assert redeem(node, codes).json() == before
+        for guess in range(5):
+            assert redeem(node, codes, answer=f"AAAA-AAA{guess}").json() == before
+        assert redeem(node, codes, answer=answer).status == 503, "guesses have no end"
+
+    # Nor does a browser that was left logged in, a password alone, or an account without a role.
+    link = post(node, "device").json()["verification_uri_complete"]
+    browser.open(f"{PUBLIC['public_base_url']}{PREFIX}account")
+    browser.fill(user="olga", password=PASSWORD)
+    assert browser.fill(recovery=olga.recovery_codes.pop()).status == 303
+    assert b'name="password"' in browser.open(link).body
+    assert b'name="recovery"' in browser.fill(user="olga", password=PASSWORD).body
+    node.create_account("anna", PASSWORD)
+    browser.open(link)
+    assert b"has no role" in browser.fill(user="anna", password=PASSWORD).body
+    node.stop()
+
+
+@pytest.mark.timeout(120)
+def test_cli_session_is_not_a_device_and_ends_when_access_is_revoked(context):
+    node = context.node(settings={**SETTINGS, "server": {**PUBLIC, "second_factor_for": "nobody"}}).start()
+    adam = Desk(context, node, "adam").hire("administrator")
+    chat = Client.login(node.port, "adam")
+    process, address = adam.begin_login()
+    with process:
+        done = adam.finish(process, f"a slip\n{adam.approve(address).lower()}\n")
+    assert "not what the page answered" in done.stderr, done
+    assert adam.state.stat().st_mode & 0o777 == 0o700 and (adam.state / "login").stat().st_mode & 0o777 == 0o600
+    assert [device["device_id"] for device in chat.get("/_matrix/client/v3/devices")["devices"]] == [chat.device]
+    assert chat.connection.request("GET", "/_matrix/client/v3/sync", token=adam.token).status == 401
+    assert [ask(node, token, "status")[0] for token in (chat.token, None, adam.token[:-2])] == [401] * 3
+    for body in (b"", b"[" * 100_000, b'{"command":"status","arguments":7}'):
+        told = chat.connection.request("POST", PREFIX + "command", body, token=adam.token).json()
+        assert told["code"] == "E-ADMIN-ARGUMENT", told
+
+    for name, end in {
+        "logout": lambda: adam.cli("logout"),
+        "another login": adam.log_in,
+        "everywhere": lambda: chat.post("/_matrix/client/v3/logout/all", {}),
+        "lock": lambda: [node.cli("user", verb, "adam") for verb in ("lock", "unlock")],
+        "role": lambda: [node.cli("role", "give", "adam", role) for role in ("person", "administrator")],
+        "password": lambda: node.cli("user", "reset-password", "adam", input=PASSWORD + "\n"),
+        "close": lambda: node.cli("user", "deactivate", "adam", "--yes"),
+    }.items():
+        token = adam.log_in().token
+        assert ask(node, token, "status")[1]["ok"], name
+        end()
+        assert ask(node, token, "status")[0] == 401, name
+
+    # This machine has a node of its own: nothing that was meant for the server goes there.
+    (adam.home / ".config").mkdir()
+    (adam.home / ".config/warbler").symlink_to(node.config_folder)
+    refused(adam, "status", saying="warbler login")
+    assert "At " not in adam.cli("status", "--socket", node.socket).stderr
+    node.stop()
+    refused(adam, "log", "verify", saying="cannot be asked", status=69)
+    refused(adam, "logout", saying="holds there", status=69)
+    assert [one.name for one in adam.state.iterdir()] == [f"127.0.0.1_{node.port}"]
+
+
+@pytest.mark.timeout(180)
+def test_cli_login_works_on_every_node_despite_clock_skew(context):
+    three = Cluster(context, 3, SETTINGS)
+    a, b, off = three.nodes.values()
+    olga = Desk(context, a, "olga").hire("owner")
+    for seconds in (3_600, -3_600):
+        off.stop()
+        off.wrapper = clock.ahead(context, seconds)
+        off.start()
+        # Until it has heard the others' time.
+        three.wait_until(
+            lambda _: Browser([a.port]).open(post(off, "device").json()["verification_uri_complete"]).status == 200
+        )
+        for first, last in ((off, a), (b, off)):
+            codes = post(first, "device").json()
+            answer = olga.approve(codes["verification_uri_complete"], [a.port, b.port, off.port])
+            given = redeem(last, codes, answer=answer).json()
+            assert given.get("expires_in") == 8 * 3_600, given
+            assert redeem(first, codes, answer=answer).json()["error"] == "invalid_grant"
+            assert Browser([first.port]).open(codes["verification_uri_complete"]).status == 400
+            token = given["access_token"]
+            # A trial is neither over at once there, nor an hour long.
+            assert ask(off, token, "access.change", {"edit": "deny", "networks": ["127.0.0.9"]}, "127.0.0.9")[1]["ok"]
+            for node in (a, b, off):
+                assert ask(node, token, "access.lists")[1]["result"]["trial_seconds_left"] <= 60
+            assert ask(off, token, "status", source="127.0.0.9")[0] == 403
+            a.cli("access", "clear")
+            assert ask(off, token, "access.lists")[1]["result"].keys() == {"lists", "your_address"}
+            assert post(first, "revoke", token=token).status == 200
+            assert [ask(node, token, "status")[0] for node in (a, b, off)] == [401] * 3
+
+
+@pytest.mark.long
+@pytest.mark.timeout(180)
+def test_remote_command_keeps_its_connection_through_a_silent_minute(context):
+    a, _, c = Cluster(context, 3, SETTINGS).nodes.values()
+    olga, otto = (Desk(context, a, name).hire("owner").log_in() for name in ("olga", "otto"))
+    user = a.create_account("anna", PASSWORD)
+    asked = olga.json("user", "deactivate", "anna", "--erase", "--yes")
+    # An erasure waits for it.
+    c.kill()
+    body = {"command": "approval.approve", "arguments": {"id": asked["id"], "erases": user}}
+    with a.connect(timeout=40) as connection:
+        lines = connection.request("POST", PREFIX + "command", body, token=otto.token).body.splitlines()
+    assert b"" in lines and json.loads(lines[-1])["ok"], lines
+
+
+@pytest.mark.timeout(120)
+def test_cli_login_pages_work_by_keyboard_in_three_languages(context):
+    with Web(context) as web:
+        server = [f"localhost:{web.port}", "--ca", str(web.certificate.chain)]
+        sam = Desk(context, web.node, "sam", server).hire("support").log_in()
+        for language, look, _ in PEOPLE:
+            codes = post(web.node, "device", None if language == "en" else "127.0.0.9").json()
+            window = web.window(language=language, **look)
+            window.run_scripts(False)
+            window.open(codes["verification_uri"])
+            log_in(window, "wrong")
+            web.look(window, f"desk-{language}-code")
+            log_in(window, codes["user_code"].lower())
+            log_in(window, "sam", PASSWORD)
+            # On to the recovery codes.
+            window.press("Tab", 2)
+            window.press("Enter")
+            window.press("Tab")
+            log_in(window, sam.recovery_codes.pop())
+            assert codes["user_code"] in window.text, window.text
+            web.look(window, f"desk-{language}-question")
+            window.press("Tab")
+            with window.arriving():
+                window.press("Enter")
+            web.look(window, f"desk-{language}-answer")
+            assert window.run("document.documentElement.lang") == language
+            assert redeem(web.node, codes, answer=window.run("document.querySelector('code').innerText")).status == 200

@@ -1,0 +1,94 @@
+"""Backups are restored for practice: by schedule, by hand, and as on the worst day."""
+
+import json
+import os
+import signal
+import subprocess
+
+import pytest
+
+from harness import clock
+from harness.eventually import eventually
+from harness.matrix import Client
+from harness.node import binary
+
+from .test_backups import _shipped, _status
+from .test_snapshots import FEW
+
+
+def _await_drill(node, result):
+    """Waits until the latest drill has this result, and returns the backup status."""
+    return eventually(
+        lambda: _status(node), f"the drill's result is {result}", until=lambda seen: seen["drills"][0]["result"] == result
+    )
+
+
+def _tries_that_say_nothing(context, node, words):
+    """A slip of the hand is nothing that the backup has to answer for."""
+    typo = [str(context.scratch / "typo") if one.endswith("recovery") else one for one in words]
+    assert node.cli(*typo, check=False).returncode == 1
+    drill = subprocess.Popen(
+        [binary("warbler"), *words, "--socket", node.socket],
+        stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, start_new_session=True,
+    )  # fmt: skip
+    while "Restoring" not in drill.stderr.readline():
+        assert drill.poll() is None
+    os.killpg(drill.pid, signal.SIGINT)
+    assert drill.wait(30) == 76, drill.stderr.read()
+    assert _status(node)["targets"][0]["trouble"] is None, _status(node)
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(180)
+def test_weekly_restore_drill_detects_a_damaged_backup_and_alerts(context):
+    node = context.node("one", settings=FEW).start()
+    anna = Client.register(node.port, "anna")
+    rooms = [anna.create_room(name=f"room {number}") for number in range(5)]
+    for number in range(200):
+        anna.send(rooms[number % 5], f"t{number}", f"{number} says")
+    anna.close()
+    key, target = context.scratch / "recovery", context.scratch / "target"
+    node.cli("backup", "start", str(target), "--recovery-file", str(key))
+    _shipped(node)
+    seen = _await_drill(node, "good")
+    assert seen["healthy"] and seen["drills"][0]["recovery_key_tried"] == "never", seen
+    assert node.metric("warbler_backup_drill_good") == 1
+    assert node.metric("warbler_backup_goes_on") == 1
+    node.stop()
+
+    # Eight days later, something has changed at the target that nobody has looked at since.
+    damaged = max(target.glob("[lm]*/*"), key=lambda path: path.stat().st_size)
+    good = damaged.read_bytes()
+    damaged.write_bytes(good[:-200] + bytes([good[-200] ^ 1]) + good[-199:])
+    node.wrapper = clock.ahead(context, 8 * 24 * 3600)
+    node.start()
+    seen = _await_drill(node, "failed")
+    assert damaged.name in seen["targets"][0]["trouble"], seen
+    assert node.cli("backup", "status", check=False).returncode == 2
+    assert node.metric("warbler_backup_drill_good") == 0
+    assert "E-BACKUP-DRILL" in node.log_text()
+    page = node.cli("backup", "page").stdout
+    assert "NOT AS IT SHOULD BE" in page and damaged.name in page, page
+    damaged.write_bytes(good)
+    assert json.loads(node.cli("backup", "drill", "--json").stdout)["messages_opened"] > 60
+    assert _await_drill(node, "good")["healthy"]
+    node.stop()
+
+    node.wrapper = []
+    node.start()
+    # As on the worst day, and nothing stays of it.
+    place = context.scratch / "room"
+    place.mkdir()
+    words = ["backup", "drill", "--recovery-file", str(key), "--in", str(place), "--json"]
+    done = json.loads(node.cli(*words, timeout=120).stdout)
+    assert done["messages_opened"] > 60 and not list(place.iterdir()), done
+    assert _status(node)["drills"][0]["recovery_key_tried"] != "never"
+    _tries_that_say_nothing(context, node, words)
+    page = context.scratch / "page"
+    page.write_text(node.cli("backup", "page").stdout)
+    context.note(page.read_text())
+    check = [binary("warbler"), "backup", "page", "--recovery-file", str(key), "--check", str(page)]
+    assert subprocess.run(check, capture_output=True).returncode == 0
+    page.write_text(page.read_text().replace("YES", "Yes"))
+    assert subprocess.run(check, capture_output=True).returncode == 2
+    node.stop()

@@ -1,0 +1,359 @@
+"""Files that people upload: on every node, in every backup, and gone everywhere when they are removed."""
+
+import hashlib
+import json
+import shutil
+import socket
+import subprocess
+import time
+
+import pytest
+
+from harness.cluster import Cluster
+from harness.eventually import eventually
+from harness.matrix import Client, Refused
+from harness.media import content, digest, download, png, png_size, thumbnail, upload
+from harness.prerequisites import program
+
+from .test_backups import _shipped, _status
+from .test_drills import _await_drill
+from .test_snapshots import FEW, restore
+
+#: Of one frame and of several, and larger than what is sent to other nodes at once.
+SIZES = [0, 1, 65_536, 300_000, 5_000_000]
+
+
+def _files(folder):
+    return {
+        file.parent.name + file.name if len(file.parent.name) == 2 else file.name
+        for file in folder.rglob("*")
+        if file.is_file() and "incoming" not in file.parts and file.suffix != ".part"
+    }
+
+
+def _refused(status, body):
+    try:
+        body()
+    except Refused as refusal:
+        assert refusal.status == status, refusal
+    else:
+        raise AssertionError(f"that is not refused with {status}")
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(120)
+def test_uploaded_file_is_replicated_and_survives_the_loss_of_any_node(context):
+    three = Cluster(context, 3, FEW)
+    a, b, c = three.nodes.values()
+    anna, ben = Client.register(a.port, "anna"), Client.register(b.port, "ben")
+    files = {}
+    for number, size in enumerate(SIZES):
+        data = content(size, number)
+        place = upload(anna, data)
+        files[place] = digest(data)
+        # At once, from a node that may not have been among the majority.
+        assert digest(download(ben, place)) == files[place], size
+    # Removed while a node is off, with what was made of it there.
+    picture = upload(anna, png(400, 300))
+    with ben.twin(c.port) as client:
+        thumbnail(client, picture, 96, 96)
+    eventually(lambda: len(_files(c.data / "media")) > len(files), "c has all files")
+    # Two are a majority.
+    c.kill()
+    a.cli("media", "purge", f"mxc://{picture}")
+    for number in range(3):
+        data = content(700_000, 100 + number)
+        files[upload(anna, data)] = digest(data)
+    c.start()
+    eventually(lambda: len(_files(c.data / "media")) == len(files), "c fetches the new files and removes the purged one")
+    with ben.twin(c.port) as client:
+        _refused(404, lambda: download(client, picture))
+    a.kill()
+    for node in (b, c):
+        with ben.twin(node.port) as client:
+            for place, expected in files.items():
+                assert digest(download(client, place)) == expected
+    shutil.rmtree(a.data / "media")
+    a.start()
+    with ben.twin(a.port) as client:
+        for place, expected in files.items():
+            assert digest(download(client, place)) == expected, "a disk lost it, and others have it"
+
+
+@pytest.mark.timeout(180)
+def test_restore_brings_back_all_media_except_purged_files(context):
+    node = context.node("old", settings=FEW).start()
+    key, target = context.scratch / "recovery", context.scratch / "target"
+    anna, ben = Client.register(node.port, "anna"), Client.register(node.port, "ben")
+    files = {}
+    for number, size in enumerate(SIZES):
+        data = content(size, number)
+        files[upload(anna, data)] = digest(data)
+    gone = upload(anna, content(1_000, 77))
+    node.cli("backup", "start", str(target), "--recovery-file", str(key))
+    data = content(900_000, 50)
+    files[upload(ben, data)] = digest(data)
+    _shipped(node)
+    eventually(lambda: _files(target / "media") == _files(node.data / "media"), "the backup contains all files")
+    kept = len(_files(target / "media"))
+    assert kept == len(files) + 1
+    node.cli("media", "purge", f"mxc://{gone}")
+    _refused(404, lambda: download(anna, gone))
+    eventually(lambda: len(_files(target / "media")) == kept - 1, "the purged file leaves the backup")
+    eventually(lambda: len(_files(node.data / "media")) == kept - 1, "the purged file leaves the node")
+    snapshot = context.scratch / "snapshot"
+    node.cli("snapshot", "export", str(snapshot), "--recovery-file", str(key))
+    node.kill()
+    for number, place in enumerate([None, snapshot]):
+        new = context.node(f"new{number}", settings=FEW)
+        done = restore(new, key, place)
+        assert done.returncode == 0, done.stderr
+        new.start()
+        with anna.twin(new.port) as client:
+            for file, expected in files.items():
+                assert digest(download(client, file)) == expected, place
+            _refused(404, lambda: download(client, gone))
+            upload(client, b"and on we go")
+        new.stop()
+
+
+def _lose_files(node, has_space):
+    """A disk that has lost what people uploaded. Nothing comes back while it is nearly full."""
+    node.stop()
+    shutil.rmtree(node.data / "media")
+    _restart(node, has_space)
+
+
+def _restart(node, has_space):
+    node.stop()
+    node.settings = {**FEW, "storage": {"reserve_low_bytes": 0 if has_space else 1 << 44}}
+    node.write_config()
+    node.start()
+
+
+def _missing(cluster, node):
+    seen = cluster.status(node)
+    return seen and [one["files_missing"] for one in seen["nodes"]]
+
+
+@pytest.mark.timeout(180)
+def test_node_with_the_only_copy_of_a_file_cannot_be_removed(context):
+    three = Cluster(context, 3, FEW)
+    a, b, c = three.nodes.values()
+    anna = Client.register(a.port, "anna")
+    files = {}
+    for number in range(5):
+        data = content(50_000, number)
+        files[upload(anna, data)] = digest(data)
+    for node in (b, c):
+        eventually(lambda: len(_files(node.data / "media")) == 5, "files come to all nodes")
+    for node in (b, c):
+        _lose_files(node, has_space=False)
+    eventually(lambda: _missing(three, b) == [0, 5, 5], "the status counts the missing files")
+
+    refused = b.cli("cluster", "remove", "1", "--yes", check=False)
+    assert refused.returncode == 1 and "E-CLUSTER-FILES" in refused.stderr, refused
+    assert "of 5 files" in refused.stderr and "b still lacks 5" in refused.stderr, refused
+    refused = b.cli("cluster", "can-stop", "1", check=False)
+    assert refused.returncode == 1 and "E-CLUSTER-FILES" in refused.stderr, refused
+    # The others have a, and it has everything.
+    b.cli("cluster", "can-stop", "c")
+
+    # One copy is less than what is promised for a new file.
+    _restart(b, has_space=True)
+    eventually(lambda: _missing(three, b) == [0, 0, 5], "what is missing comes once there is room")
+    b.cli("cluster", "can-stop", "1")
+    refused = b.cli("cluster", "remove", "1", "--yes", check=False)
+    assert "c still lacks 5" in refused.stderr and "b still" not in refused.stderr, refused
+    _restart(c, has_space=True)
+    eventually(lambda: _missing(three, b) == [0, 0, 0], "what is missing comes once there is room")
+    b.cli("cluster", "remove", "1", "--yes")
+    a.wait_clean_exit(60)
+    for node in (b, c):
+        with anna.twin(node.port) as client:
+            for place, expected in files.items():
+                assert digest(download(client, place)) == expected
+
+
+@pytest.mark.timeout(120)
+def test_forced_node_removal_loses_its_files_and_blocks_nothing(context):
+    three = Cluster(context, 3, FEW)
+    a, b, c = three.nodes.values()
+    anna = Client.register(a.port, "anna")
+    upload(anna, content(50_000))
+    for node in (b, c):
+        eventually(lambda: _files(node.data / "media"), "files come to all nodes")
+    for node in (b, c):
+        _lose_files(node, has_space=False)
+    a.kill()
+    three.wait_until(lambda seen: seen["nodes_up"] == "2 of 3", b)
+    refused = b.cli("cluster", "remove", "1", "--yes", check=False)
+    assert "E-CLUSTER-FILES" in refused.stderr, refused
+    b.cli("cluster", "remove", "1", "--yes", "--force")
+    for node in (b, c):
+        _restart(node, has_space=True)
+
+    def lost(node):
+        seen = json.loads(node.cli("status", "--json").stdout)["uploaded_files"]
+        return (seen["missing"], seen["lost"]) == (0, 1)
+
+    eventually(lambda: lost(b) and lost(c), "both nodes report the file as lost")
+    # The other has only just started, and may not have been heard yet.
+    eventually(lambda: _missing(three, b)[-2:] == [0, 0], "lost files no longer count as missing")
+    with anna.twin(b.port) as client:
+        upload(client, b"and on we go")
+
+
+@pytest.mark.timeout(180)
+def test_backup_reports_pending_media_and_a_drill_detects_lost_media(context):
+    three = Cluster(context, 3, FEW)
+    a, b, c = three.nodes.values()
+    anna = Client.register(a.port, "anna")
+    for number in range(4):
+        upload(anna, content(400_000, number))
+    for node in (b, c):
+        eventually(lambda: len(_files(node.data / "media")) == 4, "files come to all nodes")
+    for node in (c, b, a):
+        node.stop()
+    # The only node that has them is away.
+    for node in (a, b):
+        shutil.rmtree(node.data / "media")
+        node.launch()
+    for node in (a, b):
+        node.wait_ready()
+    key, target = context.scratch / "recovery", context.scratch / "target"
+    a.cli("backup", "start", str(target), "--recovery-file", str(key))
+
+    def waiting():
+        return (_status(a)["targets"] or [{}])[0].get("files_waiting")
+
+    eventually(lambda: waiting() == 4, "the backup status counts the missing files")
+    assert not _files(target / "media")
+    c.start()
+    eventually(lambda: waiting() == 0, "the backup receives the fetched files")
+    assert _files(target / "media") == _files(c.data / "media")
+
+    _await_drill(a, "good")
+    lost, changed, *_ = sorted((target / "media").iterdir())
+    lost.unlink()
+    changed.write_bytes(bytes(changed.stat().st_size))
+    a.cli("backup", "drill", check=False)
+    trouble = _await_drill(a, "failed")["targets"][0]["trouble"]
+    assert "2 were missing or damaged" in trouble and "2 of them were shipped again" in trouble
+    a.cli("backup", "drill")
+    assert _await_drill(a, "good")["healthy"]
+
+
+@pytest.mark.timeout(120)
+def test_backup_replaces_a_damaged_file_with_a_copy_from_another_node(context):
+    three = Cluster(context, 3, FEW)
+    a, b, c = three.nodes.values()
+    anna = Client.register(a.port, "anna")
+    for number in range(3):
+        upload(anna, content(400_000, number))
+    for node in (a, b, c):
+        eventually(lambda: len(_files(node.data / "media")) == 3, "files come to all nodes")
+    # Whoever leads the control plane ships.
+    a.cli("cluster", "transfer", "1")
+    file = next(file for file in (a.data / "media").glob("??/*") if file.is_file())
+    good = file.read_bytes()
+    file.write_bytes(good[:-9] + bytes([good[-9] ^ 1]) + good[-8:])
+    key, target = context.scratch / "recovery", context.scratch / "target"
+    a.cli("backup", "start", str(target), "--recovery-file", str(key))
+    eventually(lambda: len(_files(target / "media")) == 3, "the backup contains all files")
+    for shipped in (target / "media").iterdir():
+        assert hashlib.sha256(shipped.read_bytes()).hexdigest() == shipped.name
+    assert file.read_bytes() == good, "it was mended here, too"
+    assert "an uploaded file is damaged here" in a.log_text()
+
+
+@pytest.mark.timeout(60)
+def test_upload_in_progress_counts_against_the_media_quota(context):
+    node = context.node(settings={**FEW, "media": {"bytes_per_user": 2_000_000}}).start()
+    anna, ben = Client.register(node.port, "anna"), Client.register(node.port, "ben")
+    data = content(1_400_000)
+    head = (
+        f"POST /_matrix/media/v3/upload HTTP/1.1\r\nHost: a\r\nContent-Length: {len(data)}\r\n"
+        f"Authorization: Bearer {anna.token}\r\nConnection: close\r\n\r\n"
+    )
+    with socket.create_connection(("127.0.0.1", node.port), timeout=30) as slow:
+        slow.sendall(head.encode() + data[:600_000])
+        incoming = node.data / "media" / "incoming"
+        eventually(lambda: any(incoming.iterdir()), "the upload has started")
+        _refused(403, lambda: upload(anna, content(800_000)))
+        upload(anna, content(400_000))
+        upload(ben, content(800_000))
+        slow.sendall(data[600_000:])
+        assert slow.makefile("rb").readline().split()[1] == b"200"
+    _refused(403, lambda: upload(anna, content(400_000)))
+    assert len(_files(node.data / "media")) == 3
+
+
+@pytest.mark.timeout(120)
+def test_media_is_erased_with_its_uploader_or_its_room(context):
+    node = context.node(settings=FEW).start()
+    anna, ben = Client.register(node.port, "anna"), Client.register(node.port, "ben")
+    room = anna.create_room(invite=[ben.user])
+    ben.join(room)
+    sent, private, other = (upload(anna, content(99, number)) for number in range(3))
+    by_ben = upload(ben, content(99, 5))
+    for client, place in ((anna, sent), (ben, by_ben), (ben, other)):
+        client.put(
+            client.room_path(room, f"send/m.room.message/{place[-5:]}"),
+            {"msgtype": "m.image", "body": "a picture", "url": f"mxc://{place}"},
+        )
+    lines = json.loads(node.cli("media", "list", "anna", "--json").stdout)["files"]
+    assert sorted(line["uri"] for line in lines) == sorted(
+        f"mxc://{place}" for place in (sent, private, other)
+    )
+    node.cli("media", "quarantine", f"mxc://{private}")
+    _refused(404, lambda: download(ben, private))
+    node.cli("media", "release", f"mxc://{private}")
+    assert download(ben, private) == content(99, 1)
+
+    node.cli("keys", "shred-room", room, "--yes", timeout=90)
+    _refused(404, lambda: download(ben, sent))
+    _refused(404, lambda: download(ben, by_ben))
+    assert download(ben, other) == content(99, 2), "who names a file does not own it"
+    node.cli("user", "deactivate", "anna", "--erase", "--yes", timeout=90)
+    _refused(404, lambda: download(ben, private))
+    eventually(lambda: not _files(node.data / "media"), "the files are removed")
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(60)
+def test_thumbnails_are_generated_once_and_cached(context):
+    program("vipsthumbnail", "libvips-tools")
+    node = context.node(settings=FEW).start()
+    anna = Client.register(node.port, "anna")
+    place = upload(anna, png(1_200, 900), "image/png")
+    scaled, kind = thumbnail(anna, place, 300, 200)
+    assert (kind, png_size(scaled)) == ("image/png", (320, 240))
+    cropped, _ = thumbnail(anna, place, 60, 60, "crop")
+    assert png_size(cropped) == (96, 96)
+    little, _ = thumbnail(anna, upload(anna, png(50, 40)), 600, 600)
+    assert png_size(little) == (50, 40), "nothing is made larger"
+    before = time.monotonic()
+    for _ in range(20):
+        assert thumbnail(anna, place, 300, 200)[0] == scaled
+    assert time.monotonic() - before < 2, "it is made once"
+
+    first, second, film = (context.scratch / name for name in ("1.png", "2.png", "film.gif"))
+    first.write_bytes(png(600, 400))
+    subprocess.run(["vips", "invert", first, second], check=True)
+    words = ["vips", "join", first, second, f"{film}[page_height=400]", "vertical"]
+    subprocess.run(words, check=True)
+    moving = upload(anna, film.read_bytes(), "image/gif")
+    answer, kind = thumbnail(anna, moving, 300, 200, animated=True)
+    assert kind == "image/webp" and b"ANIM" in answer[:100], "it moves"
+    still, kind = thumbnail(anna, moving, 300, 200)
+    assert (kind, png_size(still)) == ("image/png", (320, 213))
+    _, kind = thumbnail(anna, moving, 90, 90, "crop", animated=True)
+    assert kind == "image/png", "what is cut out of it stands still"
+
+    drawing = b'<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>'
+    _refused(400, lambda: thumbnail(anna, upload(anna, drawing, "image/png"), 30, 30))
+    broken = png(1_200, 900)[:12] + b"no head" * 20
+    _refused(400, lambda: thumbnail(anna, upload(anna, broken), 30, 30))
+    _refused(400, lambda: thumbnail(anna, place, -1, 30))
+    assert download(anna, place) == png(1_200, 900)

@@ -1,0 +1,116 @@
+"""What a machine that starts again finds: a bare environment, perhaps no disk, perhaps several nodes."""
+
+import os
+import re
+import select
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness.node import Missing, binary, free_port
+from harness.prerequisites import needs_root
+
+ROOT = Path(__file__).resolve().parents[3]
+
+
+@pytest.mark.timeout(60)
+def test_unmounted_data_directory_does_not_start_a_new_server(context):
+    node = context.node().start()
+    node.create_account("anna", "a long password")
+    node.stop()
+    away = node.data.with_name("away")
+    node.data.rename(away)
+    node.data.mkdir(mode=0o700)
+    node.launch()
+    assert node.wait_exit() == 78, node.log_tail()
+    assert "E-NODE-EMPTY" in node.log_tail(3), node.log_tail()
+    assert not (node.data / "identity").exists(), "it began a new server"
+    shutil.rmtree(node.data)
+    away.rename(node.data)
+    node.start()
+    assert "@anna:" in node.cli("user", "list").stdout
+    # Somebody who means it can begin anew.
+    node.stop()
+    shutil.rmtree(node.data)
+    Path(f"{node.key}.folders").unlink()
+    node.start()
+
+
+def _checkout(context):
+    """`Deploy/run` of a checkout in which everything is built, for a user who has no login; that user, and their home."""
+    if os.geteuid() != 0:
+        raise needs_root("run programs as another user")
+    checkout, home = context.scratch / "checkout", context.scratch / "home"
+    built = checkout / ".build-server"
+    for folder in (checkout / "Sources", built, home):
+        folder.mkdir(parents=True)
+    shutil.copytree(ROOT / "Deploy", checkout / "Deploy")
+    (checkout / "Package.swift").touch()
+    for name in ("warblerd", "warbler"):
+        # The user may have no access to the real checkout, so a symbolic link would not do.
+        shutil.copy(binary(name), built / name)
+    user = 65_534
+    for folder in (context.scratch, *context.scratch.rglob("*")):
+        os.chown(folder, user, user)
+
+    def run(*words):
+        return subprocess.run(
+            ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups",
+             "env", "-i", f"HOME={home}", "PATH=/usr/bin:/bin", "SHELL=/bin/sh",
+             str(checkout / "Deploy" / "run"), *words],
+            capture_output=True, text=True, timeout=60, cwd="/",
+        )  # fmt: skip
+
+    return run, user, home
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(90)
+def test_deploy_run_starts_from_cron_without_swift_or_a_login_session(context):
+    run, user, home = _checkout(context)
+    config = home / ".config" / "warbler" / "warbler.yaml"
+    try:
+        done = run("--listen", f"127.0.0.1:{free_port()}")
+        assert done.returncode == 0 and "Warbler is running" in done.stdout, done.stdout + done.stderr
+        assert run("--stop").returncode == 0
+        # The first start was in a login, whose folder is gone.
+        text = config.read_text()
+        place = next(line for line in text.splitlines() if "socket_path:" in line)
+        gone = f"/run/user/{user}/warbler/admin.sock"
+        config.write_text(text.replace(place, f'{place.partition(":")[0]}: "{gone}"'))
+        done = run()
+        assert done.returncode == 0 and "Warbler is running" in done.stdout, done.stdout + done.stderr
+    finally:
+        run("--stop")
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(180)
+def test_deploy_run_manages_all_local_nodes_when_the_first_is_dead(context):
+    run, _, _ = _checkout(context)
+
+    def running(status):
+        done = run("--status")
+        assert done.returncode == status, done.stdout + done.stderr
+        return [int(pid) for pid in re.findall(r"is running: PID (\d+)", done.stdout)], done.stdout
+
+    try:
+        done = run("--nodes", "3", "--listen", f"127.0.0.1:{free_port(3)}")
+        assert done.returncode == 0 and "A cluster of 3 nodes" in done.stdout, done.stdout + done.stderr
+        pids, said = running(0)
+        assert len(pids) == 3 and "nodes up" in said, said
+        first = os.pidfd_open(pids[0])
+        signal.pidfd_send_signal(first, signal.SIGKILL)
+        select.select([first], [], [])
+        os.close(first)
+        left, said = running(3)
+        assert left == pids[1:] and "is not running" in said and "nodes up" in said, said
+        done = run()
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert running(0)[0][1:] == left, "those that ran were started again"
+    finally:
+        run("--stop")
+    assert running(3)[0] == []

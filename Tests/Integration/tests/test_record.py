@@ -1,0 +1,239 @@
+"""The record: what stands in it and what never does, what it forgets, and who else gets it."""
+
+import json
+import os
+import pwd
+import signal
+import socket
+import subprocess
+import threading
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from harness.clock import ahead, restart_off
+from harness.cluster import Cluster
+from harness.eventually import eventually
+from harness.matrix import Client
+from harness.node import binary
+from harness.record import Rsyslog, audit, line, lines, proven_by_go
+from harness.sites import Certificate
+from harness.wire import is_listening
+
+ERASED = "(erased)"
+DAY = 86_400
+
+
+def _offline(*words):
+    done = subprocess.run([binary("warbler"), "audit", *words, "--json"], capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return json.loads(done.stdout)
+
+
+def _ask(node, commands):
+    """Their answers, without a process for each."""
+    answers = []
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(node.socket)
+        with connection.makefile("rw") as file:
+            for command, arguments in commands:
+                print(json.dumps({"command": command, "arguments": arguments}), file=file, flush=True)
+                answers.append(json.loads(file.readline()))
+    return answers
+
+
+def _lock_and_unlock(node, name, times=1):
+    """Two lines each time."""
+    for answer in _ask(node, [("user.lock", {"name": name}), ("user.unlock", {"name": name})] * times):
+        assert answer["ok"], answer
+
+
+@contextmanager
+def _meanwhile(*bodies):
+    """Runs each again and again. What fails there fails here."""
+    over = threading.Event()
+
+    def repeat(body):
+        while not over.is_set():
+            body()
+
+    with ThreadPoolExecutor(len(bodies)) as threads:
+        running = [threads.submit(repeat, body) for body in bodies]
+        try:
+            yield
+        finally:
+            over.set()
+    for one in running:
+        one.result()
+
+
+@pytest.mark.timeout(180)
+def test_audit_log_records_actions_and_verifies_with_go_tlog_after_erasure_and_expiry(context):
+    node = context.node().start()
+    anna, bert = node.create_account("anna", "her secret words"), Client.register(node.port, "bert")
+    phone = Client.login(node.port, "anna", "her secret words")
+    assert line(node, "login", actor=anna, address="127.0.0.1", device=phone.device)["method"] == "password"
+    # As sudo leaves it. Where the kernel knows that somebody else logged in here, it is they.
+    login = Path("/proc/self/loginuid")
+    behind = int(login.read_text()) if login.exists() else os.getuid()
+    behind = 1 if behind in (os.getuid(), 2**32 - 1) else behind
+    words = [binary("warbler"), "user", "lock", "anna", "--socket", node.socket]
+    subprocess.run(words, env={"SUDO_UID": "1"}, check=True, capture_output=True)
+    root = f"unix:{pwd.getpwuid(behind).pw_name}"
+    lock = line(node, "user.lock", actor=root, role="owner", subject=anna, before="open", after="locked")
+    came = line(node, "account.register", actor=bert.user)
+    node.cli("keys", "rotate")
+    assert [one["outcome"] for one in lines(node, "keys.rotate")] == ["begun", "done"]
+    assert {one["outcome"] for one in lines(node, "audit.list")} == {"begun", "done"}
+    node.cli("user", "lock", "nobody", check=False)
+    line(node, "user.lock", outcome="failed", code="M_NOT_FOUND")
+    _ask(node, [("report.close", {"name": "a decoy", "id": "the report"})])
+    line(node, "report.close", subject="the report")
+
+    node.stop()
+    node.settings = {"server": {"registration": "token", "registration_token": "a-secret-of-the-settings"}}
+    node.write_config()
+    node.start()
+    line(node, "config.change", setting="server.registration", before="open", after="token")
+    assert [one["outcome"] for one in lines(node, "node.start")] == ["begun", "done"] * 2
+    first, last = context.scratch / "first", context.scratch / "last"
+    kept = audit(node, "export", first, "--with-names")["lines"]
+    everything = _offline("list", "--export", first, "--count", "10000")["lines"]
+    assert len(everything) == kept and lock in everything
+    for secret in ("her secret words", "a-secret-of", phone.token, bert.token):
+        assert secret not in json.dumps(everything)
+    leaves = b"".join(file.read_bytes() for file in (first / "tile/entries").rglob("*") if file.is_file())
+    for personal in (anna, bert.user, phone.device, root):
+        assert personal.encode() not in leaves, personal
+
+    def shown(one, *names):
+        now = audit(node, "show", one["number"])
+        return [now[name] for name in names]
+
+    _lock_and_unlock(node, "bert", 270)
+    node.cli("user", "deactivate", "anna", "--erase", "--yes")
+    assert shown(lock, "actor", "subject") == [root, ERASED]
+    assert audit(node, "list", "--who", "anna")["lines"] == []
+    assert shown(came, "actor", "address") == [bert.user, "127.0.0.1"]
+    for days, actor in ((364, root), (396, ERASED)):
+        node.stop()
+        node.wrapper = ahead(context, days * DAY)
+        node.start()
+        wanted = [ERASED, ERASED, actor]
+        eventually(lambda: shown(came, "actor", "address") + shown(lock, "actor") == wanted, f"{days} days")
+    line(node, "audit.forget")
+
+    size = audit(node, "export", last)["lines"]
+    node.cli("rebuild")
+    node.stop()
+    assert _offline("show", str(size), "--export", last)["number"] == size
+    verdict = _offline("verify", last, "--checkpoint", first / "checkpoint")
+    assert verdict["proven_up_to"] == kept and f"lines {kept + 1} to {size}" in verdict["unproven"], verdict
+    assert proven_by_go(context, last, first / "checkpoint") == size > 512
+    context.note(f"{size} lines")
+
+
+@pytest.mark.timeout(240)
+def test_audit_log_aggregates_a_flood_of_failed_logins(context):
+    # Each one gets as far as the account, where all but a few are refused without a hash.
+    limits = {"login_per_account_per_second": 1, "login_per_account_burst": 3}
+    cluster = Cluster(context, 3, settings={"rate_limits": limits})
+    a, b, c = nodes = cluster.running()
+    anna = a.create_account("anna", "a long password")
+    a.create_account("bert", "a long password")
+    restart_off(cluster, c, 3_600)
+    guesses = []
+
+    def guesser(node, name):
+        connection = node.connect()
+
+        def guess():
+            body = {"type": "m.login.password", "user": name, "password": "a wrong one"}
+            assert connection.request("POST", "/_matrix/client/v3/login", body).status in (403, 429)
+            guesses.append(name)
+
+        return guess
+
+    began = time.monotonic()
+    # Who is refused again and again is answered late: it takes many connections.
+    names = ["anna"] * context.pick(80, 250) + ["my-password"]
+    with _meanwhile(*(guesser(node, name) for node in nodes for name in names)):
+        _lock_and_unlock(c, "bert", 10)
+        eventually(lambda: len(guesses) > context.pick(3_000, 60_000), "the flood", 180)
+    rate = len(guesses) / (time.monotonic() - began)
+
+    def all_counted():
+        failed = lines(b, "login", outcome="failed")
+        return sum(int(one["count"]) for one in failed) >= len(guesses) and failed
+
+    failed = eventually(all_counted, "all failed logins are counted", 150, interval=0.5)
+    counts = Counter()
+    for one in failed:
+        counts[one.get("subject")] += int(one["count"])
+    assert counts == {anna: guesses.count("anna"), None: guesses.count("my-password")}, failed
+    assert len({(one["time"], one.get("subject"), one["address"]) for one in failed}) == len(failed), failed
+    acts = lines(b, "user.lock")
+    soon = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 60))
+    assert len(acts) == 10 and all(one["time"] < soon for one in acts + failed), acts + failed
+    assert len(lines(b, "cluster.join")) == 2
+    context.note(f"{len(guesses)} failed logins, {rate:.0f} a second, in {len(failed)} lines")
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.long_timeout(1_200)
+@pytest.mark.parametrize("outage_seconds", [pytest.param(3, marks=pytest.mark.ci), 60])
+def test_syslog_receives_every_audit_entry_despite_an_outage(context, outage_seconds):
+    receiver = Rsyslog(context.scratch / "rsyslog")
+    cluster = Cluster(context, 3, settings={"audit": receiver.settings})
+    node = cluster.nodes["a"]
+    node.create_account("bert", "a long password")
+
+    def status():
+        return audit(node, "status", check=False)
+
+    def load():
+        _lock_and_unlock(node, "bert")
+        time.sleep(0.1)
+
+    with _meanwhile(load):
+        with receiver:
+            node.cli("report", "close", "x\n<13>1 - - forged - - - \x1b[2J\u202e", check=False)
+            eventually(receiver.numbers, "the first lines")
+            if context.long:
+                eventually(lambda: status()["syslog"]["delivered_up_to"] > 1_500, "lines that go no more", 400)
+            # What it is sent from here on, it never reads.
+            receiver.process.send_signal(signal.SIGSTOP)
+            size = status()["lines"]
+            eventually(lambda: status()["lines"] > size + 60, "lines that are lost with it")
+        eventually(lambda: status()["syslog"]["trouble"], "the status reports the syslog error")
+        time.sleep(context.pick(outage_seconds, 10 * outage_seconds))
+    # Another node has to go on.
+    for one in cluster.running():
+        partitions = json.loads(one.cli("status", "--json").stdout)["partitions"]
+        if any(each["leader"] and each["partition"] == "audit" for each in partitions):
+            one.kill()
+            break
+    node = cluster.running()[0]
+    size = line(node, "audit.list")["number"]
+    with receiver:
+        eventually(lambda: receiver.numbers() >= set(range(1, size + 1)), f"all of {size} lines")
+        eventually(lambda: not status()["syslog"]["trouble"], "the syslog error clears")
+        eventually(lambda: any("checkpoint" in one for one in receiver.messages()), "a checkpoint")
+    nasty = next(one for one in receiver.messages() if one.get("action") == "report.close")
+    assert nasty["subject"] == "x\ufffd<13>1 - - forged - - - \ufffd[2J\ufffd", nasty
+    context.note(f"{size} lines in {len(receiver.messages())} messages")
+
+
+@pytest.mark.timeout(120)
+def test_syslog_receiver_with_an_untrusted_certificate_receives_nothing(context):
+    with Rsyslog(context.scratch / "rsyslog") as receiver:
+        other = Certificate(context.scratch, ["localhost"])
+        eventually(lambda: is_listening(receiver.port), "rsyslog listens")
+        node = context.node(settings={"audit": {**receiver.settings, "syslog_ca_file": str(other.chain)}}).start()
+        trouble = eventually(lambda: audit(node, "status", check=False)["syslog"]["trouble"], "the status reports the syslog error")
+        assert "CERTIFICATE_VERIFY_FAILED" in trouble and not receiver.messages(), trouble
+        assert node.cli("audit", "status", check=False).returncode == 2

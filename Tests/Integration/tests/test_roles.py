@@ -1,0 +1,225 @@
+"""Roles in the life of a server: second people, a day's wait, a directory's groups, and a restore."""
+
+import json
+import subprocess
+import time
+
+import pytest
+
+from harness import clock
+from harness.browser import Browser
+from harness.cluster import Cluster
+from harness.desk import PASSWORD, PREFIX, PUBLIC, Desk
+from harness.directory import Directory
+from harness.eventually import eventually
+from harness.matrix import Client
+from harness.node import binary
+
+from .test_backups import _shipped
+from .test_directory import ADA, BOB
+from .test_notices import notices
+from .test_snapshots import FEW, restore
+
+SETTINGS = {**FEW, "server": PUBLIC}
+
+
+def _json(node, *words):
+    return json.loads(node.cli(*words, "--json").stdout)
+
+
+def _roles(node):
+    return {one["user_id"][1:].split(":")[0]: one["role"] for one in _json(node, "role", "list")["roles"]}
+
+
+def _refused(who, *words, saying):
+    done = who.cli(*words, check=False)
+    assert done.returncode == 1 and saying in done.stderr, (words, done.stdout, done.stderr)
+
+
+def _recorded(node, **wanted):
+    """Waits for such a line: the outbox brings it."""
+    eventually(
+        lambda: any(wanted.items() <= line.items() for line in _json(node, "audit", "list", "--count", "500")["lines"]),
+        f"the audit log contains {wanted}", 90,
+    )  # fmt: skip
+
+
+def _told(client, words):
+    eventually(
+        lambda: notices(client.sync()), f"a notice contains {words!r}", 90,
+        until=lambda rooms: any(words in text for texts in rooms.values() for text in texts),
+    )  # fmt: skip
+
+
+def _my_account(node, name, password, recovery=None):
+    browser = Browser([node.port])
+    browser.open(PUBLIC["public_base_url"] + PREFIX + "account")
+    browser.fill(user=name, password=password)
+    if recovery:
+        browser.fill(recovery=recovery)
+    assert browser.follow("").status == 200
+    return browser
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(180)
+def test_erasure_needs_approval_by_an_independent_administrator(context):
+    node = context.node(settings={**FEW, "server": {**PUBLIC, "notices": True}}).start()
+    phone, anna, ben = (Client.register(node.port, name) for name in ("olga", "anna", "ben"))
+    node.cli("role", "give", "olga", "owner")
+    olga = Desk(context, node, "olga").log_in()
+    adam = Desk(context, node, "adam").hire("administrator").log_in()
+    _told(phone, "on one of the server's machines: “user.create (")
+    # One whose role is from her, and one whose password is.
+    puppet = Desk(context, node, "puppet").hire("person")
+    olga.cli("role", "give", "puppet", "administrator")
+    victim = Desk(context, node, "victim").hire("administrator")
+    victim.password = olga.json("user", "reset-password", "victim", "--generate-password")["password"]
+
+    asked, other = (olga.json("user", "deactivate", name, "--erase", "--yes") for name in ("anna", "ben"))
+    assert asked["second_people"] == [adam.user], asked
+    _told(phone, f"approval show {asked['id']}")
+    approve = ("approval", "approve", asked["id"], anna.user)
+    _refused(olga, *approve, saying="it takes a second person")
+    assert olga.json("user", "deactivate", "anna", "--erase", "--yes")["id"] == asked["id"], "twice is once"
+    for account in (puppet, victim):
+        _refused(account.log_in(), *approve, saying="no second person")
+    _refused(adam, "approval", "approve", other["id"], anna.user, saying="something else")
+    adam.cli("approval", "cancel", other["id"])
+    _refused(adam, "approval", "approve", other["id"], ben.user, saying="Nothing waits")
+    anna.sync()
+    assert adam.json(*approve)["erasure"] == "unrecoverable"
+    assert _json(node, "user", "show", "anna")["deactivated"]
+    _recorded(node, action="user.deactivate", outcome="done", actor=olga.user, approver=adam.user)
+    _recorded(node, action="approval.approve", outcome="refused", actor=puppet.user)
+    assert olga.json("approval", "list")["approvals"] == []
+
+    parting = adam.json("user", "deactivate", "ben", "--erase", "--yes")
+    olga.cli("role", "give", "adam", "support")
+    _refused(olga, "approval", "approve", parting["id"], ben.user, saying="may not any more")
+    ben.sync()
+    _recorded(node, action="role.give", actor=olga.user, subject=adam.user, before="administrator", after="support")
+    why = olga.json("access", "explain", "adam", "user", "unlock", "--on", "olga")
+    assert why["may"] == "no" and "role owner" in why["because"], why
+    assert olga.json("access", "explain", "adam", "people.help", "--on", "ben")["may"] == "yes"
+
+
+@pytest.mark.timeout(180)
+def test_erasure_without_a_second_administrator_waits_a_day(context):
+    node = context.node(settings=SETTINGS).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room()
+    anna.send(room, "1", "a secret")
+    mona = Desk(context, node, "mona").hire("moderator").log_in()
+    approve = ("approval", "approve", mona.json("keys", "shred-room", room, "--yes")["id"], room)
+    for hours in (23, 24):
+        node.stop()
+        node.wrapper = clock.ahead(context, hours * 3600)
+        node.start()
+        mona.log_in()
+        assert "a secret" in json.dumps(anna.twin().sync())
+        if hours < 24:
+            _refused(mona, *approve, saying="wait is not over")
+    mona.cli(*approve)
+    assert "a secret" not in json.dumps(anna.twin().sync())
+
+
+@pytest.mark.timeout(120)
+def test_ldap_groups_assign_roles_but_neither_make_an_owner_nor_lock_the_last(context):
+    people = [ADA, BOB, {"uid": "eve", "password": "e"}]
+    with Directory(context.scratch / "directory", people) as directory:
+        node = context.node(settings={**FEW, "ldap": directory.settings(roles=["owner=(uid=ada)"])})
+        done = subprocess.run([binary("warbler"), "config", "check", str(node.config)], capture_output=True, text=True)
+        assert done.returncode == 78 and "no group makes an owner" in done.stdout + done.stderr, done
+        node.settings["ldap"] = directory.settings(check_seconds=1, roles=["auditor=(uid=eve)", "support=(uid=bob)"])
+        node.write_config()
+        node.start()
+        ada, bob = (Client.login(node.port, one["uid"], one["password"]) for one in (ADA, BOB))
+        assert _roles(node) == {"bob": "support"}
+        node.cli("role", "give", "ada", "owner")
+        for name in ("ada", "bob"):
+            directory.set_active(name, False)
+        eventually(
+            lambda: _roles(node) == {"ada": "owner"} and _json(node, "user", "show", "bob")["locked"],
+            "bob is locked and has no role", 90,
+        )  # fmt: skip
+        ada.sync()
+        _recorded(node, action="role.groups", subject=bob.user, before="support", after="person")
+
+
+@pytest.mark.timeout(120)
+def test_password_reset_does_not_allow_erasing_the_account_as_its_user(context):
+    node = context.node(settings=SETTINGS).start()
+    olga = Desk(context, node, "olga").hire("owner").log_in()
+    sam = Desk(context, node, "sam").hire("support").log_in()
+    anna, ben, carl = (Desk(context, node, name).hire("person") for name in ("anna", "ben", "carl"))
+    otto = Desk(context, node, "otto").hire("owner")
+    for desk, victim in [(sam, anna), (sam, ben), (olga, otto)]:
+        victim.password = desk.json("user", "reset-password", victim.name, "--generate-password")["password"]
+    for one in (anna, carl):
+        body = {"erase": True, "auth": {"type": "m.login.password", "user": one.name, "password": one.password}}
+        with Client.login(node.port, one.name, one.password) as app:
+            app.connection.request("POST", "/_matrix/client/v3/account/deactivate", body)
+    page = _my_account(node, "ben", ben.password).send(do="close", sure=ben.user, erase="on")
+    asked = otto.log_in().ask("user.deactivate", {"name": "otto", "erase": True})[1]
+    gone = [one["user_id"] for one in _json(node, "user", "list")["users"] if one["deactivated"]]
+    assert gone == [carl.user], gone
+    assert b"erase it tomorrow" in page.body and asked["result"]["state"] == "waits", (page.body, asked)
+
+
+@pytest.mark.timeout(120)
+def test_ldap_group_role_is_neither_duplicated_nor_made_permanent_by_relinking(context):
+    with Directory(context.scratch / "directory", [BOB]) as directory:
+        ldap = directory.settings(roles=["administrator=(uid=bob)"])
+        node = context.node(settings={**SETTINGS, "ldap": ldap}).start()
+        room = Client.register(node.port, "anna").create_room()
+        bob, puppet, again = (Desk(context, node, name) for name in ("bob", "puppet", "again"))
+        for one in (puppet, again):
+            node.create_account(one.name, PASSWORD)
+        bob.password = again.password = BOB["password"]
+        bob.log_in().cli("role", "give", "puppet", "moderator")
+        _my_account(node, "bob", bob.password, bob.recovery_codes.pop()).send(do="close", sure=bob.user)
+        linked = _my_account(node, "again", PASSWORD).send(do="linkDirectory", user="bob", password=bob.password)
+        assert linked.status == 200, linked.body
+        again.name = "bob"
+        again.log_in()
+        assert _roles(node) == {"again": "administrator", "puppet": "moderator"}
+        asked = puppet.log_in().json("keys", "shred-room", room, "--yes")
+        doubled = again.ask("approval.approve", {"id": asked["id"], "erases": room})[1]
+        lasting = again.ask("role.give", {"name": "again", "role": "support"})[1]
+        assert "no second person" in doubled.get("error", ""), (doubled, lasting)
+        assert "outlast" in lasting.get("error", ""), lasting
+
+
+@pytest.mark.timeout(240)
+def test_restore_keeps_later_role_revocations_and_is_audited(context):
+    three = Cluster(context, 3, SETTINGS)
+    node = three.nodes["a"]
+    key = context.scratch / "recovery"
+    node.cli("backup", "start", str(context.scratch / "target"), "--recovery-file", str(key))
+    olga = Desk(context, node, "olga").hire("owner").log_in()
+    adam = Desk(context, three.nodes["b"], "adam").hire("administrator").log_in()
+    for name in ("founder", "stays"):
+        node.cli("user", "create", name, "--admin", "--generate-password")
+    Client.register(node.port, "anna")
+    olga.cli("user", "deactivate", "anna", "--erase", "--yes")
+    moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
+    # Moments are told by the second.
+    time.sleep(1.1 - time.time() % 1)
+    for name, role in [("adam", "person"), ("founder", "support"), ("anna", "auditor")]:
+        olga.cli("role", "give", name, role)
+    _recorded(node, action="role.give", after="auditor")
+    _shipped(node)
+    for one in three.running():
+        one.kill()
+
+    new = context.node("new", settings=SETTINGS)
+    done = restore(new, key, moment=moment)
+    assert done.returncode == 0, done.stderr
+    olga.node = adam.node = new.start()
+    assert _roles(olga.log_in()) == {"olga": "owner", "stays": "owner", "founder": "support"}
+    assert adam.ask("status")[0] == 401
+    assert olga.json("access", "explain", "adam", "status")["may"] == "no"
+    assert olga.json("approval", "list")["approvals"] == []
+    _recorded(olga, action="cluster.restore", outcome="done")
+    _recorded(olga, action="role.give", subject=adam.user, after="person")

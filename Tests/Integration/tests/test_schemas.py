@@ -1,0 +1,148 @@
+"""schemathesis: requests made up from the specification's OpenAPI, and answers held against it."""
+
+import json
+import os
+import random
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness import coverage, openapi
+from harness.matrix import Client
+from harness.prerequisites import not_installed
+
+SECONDS, SECONDS_LONG = 35, 600
+CHECKS = (
+    "not_a_server_error",
+    "status_code_conformance",
+    "content_type_conformance",
+    "response_schema_conformance",
+)
+#: What any endpoint may answer, by the specification's list of common errors.
+COMMON = ("400", "401", "403", "404", "405", "413", "429")
+#: Each in a process of its own: Python's parser, which the generator calls, fails at random where threads share it.
+PARTS = 2
+#: They end the session or the account that asks: each has a token that nobody else needs.
+ENDING = (
+    "POST /_matrix/client/v3/logout",
+    "POST /_matrix/client/v3/logout/all",
+    "POST /_matrix/client/v3/account/deactivate",
+    "POST /_matrix/client/v3/account/password",
+)
+
+
+def served_only(document):
+    """Leaves of the specification what the gateway has."""
+    served = {
+        (endpoint.method.lower(), re.sub(r"\{\w+\}", "{}", template))
+        for endpoint in coverage.served()
+        for template in endpoint.templates
+    }
+    for path, methods in list(document["paths"].items()):
+        for method in openapi.METHODS:
+            if method in methods and (method, re.sub(r"\{\w+\}", "{}", path)) not in served:
+                del methods[method]
+        if not any(method in methods for method in openapi.METHODS):
+            del document["paths"][path]
+
+
+def loosen(document):
+    """Where clients want another answer than the schemas have."""
+    # matrix-nio refuses a list of devices in which one of these is left out.
+    device = document["components"]["x-parts"]["definitions_client_device"]["properties"]
+    for name in ("display_name", "last_seen_ip", "last_seen_ts"):
+        device[name]["type"] = [device[name]["type"], "null"]
+    # No relay is told as Synapse does: browsers take no empty list of addresses.
+    relay = document["paths"]["/_matrix/client/v3/voip/turnServer"]["get"]["responses"]["200"]
+    del relay["content"]["application/json"]["schema"]["required"]
+    # What a backup of keys is encrypted with is between a person's devices: they get back what they said.
+    for path in ("/_matrix/client/v3/room_keys/version", "/_matrix/client/v3/room_keys/version/{version}"):
+        backup = document["paths"][path]["get"]["responses"]["200"]["content"]["application/json"]["schema"]
+        del backup["properties"]["algorithm"]["enum"]
+    # Some endpoints have stages of authentication in their 401, and none of them the missing token.
+    for _, _, operation in operations(document):
+        for kind in operation["responses"]["401"].get("content", {}).values():
+            kind["schema"] = {"anyOf": [kind["schema"], {"required": ["errcode", "error"]}]}
+
+
+def operations(document):
+    for path, methods in document["paths"].items():
+        for method in openapi.METHODS:
+            if method in methods:
+                yield f"{method.upper()} {path}", methods, methods[method]
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(120)
+@pytest.mark.long_timeout(900)
+def test_responses_conform_to_the_matrix_openapi_schemas(context):
+    program = Path(sys.executable).with_name("st")
+    if not program.exists():
+        raise not_installed("The Python package schemathesis")
+    document = openapi.whole()
+    served_only(document)
+    node = context.node(settings={"limits": {"long_poll_seconds": 1}}).start()
+    anna = Client.register(node.port, "anna")
+    room = anna.create_room(preset="public_chat")
+    values = {
+        "roomId": room, "roomIdOrAlias": room, "userId": anna.user, "deviceId": anna.device,
+        "eventId": anna.send(room, "first", "first"),
+    }  # fmt: skip
+    count = 0
+    for name, methods, operation in operations(document):
+        count += 1
+        for status in COMMON:
+            operation["responses"].setdefault(status, {"description": "an error that is common"})
+        for parameter in (*methods.get("parameters", ()), *operation.get("parameters", ())):
+            # Made up, they name nothing, and the answer would be 404 for ever.
+            if parameter.get("in") == "path" and parameter["name"] in values:
+                parameter["schema"] = {"type": "string", "enum": [values[parameter["name"]], "x"]}
+    loosen(document)
+    settings = [f'headers = {{ Authorization = "Bearer {anna.token}" }}']
+    for number, name in enumerate(ENDING):
+        token = Client.register(node.port, f"leaving{number}").token
+        settings += [
+            "[[operations]]", f'include-name = "{name}"',
+            f'headers = {{ Authorization = "Bearer {token}" }}',
+        ]  # fmt: skip
+    # The short run asks the same each time, so that it judges a change by what that changes.
+    seed = int(os.environ.get("WARBLER_SEED") or context.pick(1, random.randrange(1 << 31)))
+    seconds = context.pick(SECONDS, SECONDS_LONG)
+    runs = []
+    for part in range(PARTS):
+        folder = context.scratch / f"part{part}"
+        folder.mkdir()
+        (folder / "schemathesis.toml").write_text("\n".join(settings) + "\n")
+        paths = dict(list(document["paths"].items())[part::PARTS])
+        (folder / "openapi.json").write_text(json.dumps(document | {"paths": paths}))
+        runs.append(
+            subprocess.Popen(
+                [
+                    program, "run", "openapi.json", "--url", node.url, "--seed", str(seed),
+                    "--max-time", str(seconds), "--workers", "1", "--checks", ",".join(CHECKS),
+                    "--phases", "examples,coverage,fuzzing", "--continue-on-failure", "--no-shrink",
+                    "--generation-database", "none", "--request-timeout", "20", "--warnings", "off",
+                ],
+                cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+            )
+        )  # fmt: skip
+    try:
+        said = [run.communicate()[0] for run in runs]
+    finally:
+        for run in runs:
+            run.kill()
+    assert node.is_running(), node.log_tail()
+    sent = sum(int(number) for text in said for number in re.findall(r"(\d+) generated", text))
+    context.note(f"{sent} requests to {count} operations; WARBLER_SEED={seed}")
+    # What it found stands behind a long list of what it did.
+    found = "\n".join(
+        text[max(text.find("= ERRORS ="), text.find("= FAILURES =")) :]
+        for run, text in zip(runs, said)
+        if run.returncode
+    )
+    assert not found, f"WARBLER_SEED={seed} makes the same requests again\n{found}"
+    assert sent > count, f"it asked next to nothing:\n{said[0]}"
+    node.stop()

@@ -1,0 +1,54 @@
+"""Runs the deterministic simulator, and verifies that it detects the planted bugs.
+
+The seeds are the same for every commit, so a result does not depend on luck. WARBLER_SEED changes the first seed.
+"""
+
+import os
+import re
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+from harness.node import binary
+
+#: The simulator also checks that a run contains enough faults, which holds on average and not for every seed.
+SEEDS_PER_TEST = 10
+#: The CPU time within which the simulator must find a planted bug.
+DETECTION_SECONDS = 30
+
+_BUG_LIST = Path(__file__).resolve().parents[2] / "Sources/Core/Primitives/PlantedBug.swift"
+BUGS = re.findall(r'^ *case \w+ = "([a-z-]+)"$', _BUG_LIST.read_text(), re.MULTILINE)
+assert BUGS, f"{_BUG_LIST} lists no bugs"
+
+
+def _simulate(*arguments, limits=()):
+    command = ["prlimit", "--core=0", *limits, binary("warbler-sim"), *map(str, arguments)]
+    return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+
+
+def _tail(run, lines):
+    return "\n".join(run.stdout.splitlines()[-lines:])
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("batch", [pytest.param(n, marks=[pytest.mark.ci] if n < 2 else []) for n in range(10)])
+def test_simulated_clusters_keep_all_invariants(batch):
+    first = int(os.environ.get("WARBLER_SEED", 1)) + batch * SEEDS_PER_TEST
+    run = _simulate("--seed", first, "--seeds", SEEDS_PER_TEST, "--minutes", 1)
+    assert run.returncode == 0, _tail(run, 60)
+
+
+@pytest.mark.planted
+@pytest.mark.timeout(10 * DETECTION_SECONDS)
+@pytest.mark.parametrize(
+    "seed_offset",
+    [pytest.param(0, marks=pytest.mark.ci), *(pytest.param(n, marks=pytest.mark.long) for n in (1_000_000, 2_000_000))],
+)
+@pytest.mark.parametrize("bug", BUGS)
+def test_simulator_detects_planted_bug(bug, seed_offset):
+    # From seed 5, the simulator finds each bug within a few runs.
+    seed = int(os.environ.get("WARBLER_SEED", 5)) + seed_offset
+    run = _simulate("--plant", bug, "--seed", seed, "--seeds", 100_000, limits=[f"--cpu={DETECTION_SECONDS}"])
+    # Status 1 reports a violated invariant. These signals mean that a node's own precondition failed.
+    assert run.returncode in (1, -signal.SIGILL, -signal.SIGTRAP, -signal.SIGABRT), _tail(run, 5)
