@@ -95,14 +95,15 @@ final class ServiceCore: Sendable {
         case answer(HTTPResponse, HTTPRequest)
     }
 
-    /// Validates a parsed request, applies the headers of trusted proxies and selects the route.
+    /// Applies the headers of trusted proxies, validates the request and selects the route.
     func plan(_ parsed: HTTPRequest) -> Plan {
-        // Validation comes first, because `resolved` decodes `X-Forwarded-For` as text.
-        let isValid = !parsed.hasTooManyCombiningMarks
-        var request = isValid ? resolved(parsed) : parsed
+        // An invalid request must also count against its client's limits, and not its proxy's.
+        var request = resolved(parsed)
         // A preflight asks what browsers may do, which is the same everywhere: no route, no token.
         if request.method == .options { return .answer(HTTPResponse(status: 204), request) }
-        guard isValid else { return .answer(response(to: .tooManyCombiningMarks), request) }
+        guard !request.hasTooManyCombiningMarks else {
+            return .answer(response(to: .tooManyCombiningMarks), request)
+        }
         switch router.match(request.method, request.pathBytes) {
         case .found(let route, let template, let parameters):
             request.template = template
@@ -166,7 +167,10 @@ final class ServiceCore: Sendable {
         var request = request
         request.remoteAddress = ForwardedClient.address(
             peer: peer,
-            forwardedFor: request.headerValues("x-forwarded-for"),
+            // Addresses are ASCII. Masking all other bytes keeps the cost of unvalidated text linear.
+            forwardedFor: request.headerValues("x-forwarded-for").map { value in
+                String(decoding: value.utf8.map { min($0, 0x7F) }, as: UTF8.self)
+            },
             trusted: settings.trustedProxies
         )
         if let proto = request.headerBytes("x-forwarded-proto") {

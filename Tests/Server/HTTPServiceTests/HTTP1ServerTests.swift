@@ -293,10 +293,12 @@ struct HTTP1ServerTests {
             try client.send(request)
             #expect(try client.answer()?.text == "9.9.9.9 true")
             for (marks, status) in [(30, 200), (31, 400)] {
-                let hop = "x" + String(repeating: "\u{301}", count: marks)
+                let hop = "x" + String(repeating: "\u{301}", count: marks) + ", 9.9.9.9"
                 try client.send("GET /who HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: \(hop)\r\n\r\n")
                 #expect(try client.answer()?.status == status)
             }
+            let refused = try #require(test.desk.records.first { $0.status == 400 })
+            #expect(refused.remoteAddress == IPAddress("9.9.9.9"))
         }
     }
 }
