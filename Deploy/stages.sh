@@ -44,9 +44,16 @@ lint_stages() {
     fi
 }
 
+# test_stage NAME COMMAND…: a stage whose command must write $RESULTS/NAME.xml.
+test_stage() {
+    # If the command exits early with status 0, the report finds this empty file and fails the stage.
+    : >"$RESULTS/$1.xml"
+    stage "$@"
+}
+
 # swift_tests NAME DIRECTORY OPTION…: runs the unit test program in DIRECTORY as one stage.
 swift_tests() {
-    stage "$1" run_swift_tests "$@"
+    test_stage "$1" run_swift_tests "$@"
 }
 
 run_swift_tests() {
@@ -65,6 +72,6 @@ run_swift_tests() {
 
 # Prints the summary and exits with the status of the whole run.
 finish() {
-    Tests/report "$RESULTS" "$SECONDS" && exit 0
+    Tests/report "$RESULTS" "$SECONDS" "${PATTERN-}" && exit 0
     exit 1
 }

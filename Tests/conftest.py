@@ -46,7 +46,7 @@ def pytest_cmdline_main(config):
 
 
 def _on_stop_signal(handler):
-    for number in (signal.SIGINT, signal.SIGTERM):
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, handler)
 
 

@@ -17,8 +17,9 @@ _numbers = itertools.count(1)
 
 def _run(*words):
     done = subprocess.run(words, capture_output=True, text=True)
-    if done.returncode != 0:
+    if "Operation not permitted" in done.stderr:
         raise needs_root("configure a network namespace", f"{' '.join(words)}: {done.stderr}")
+    assert done.returncode == 0, f"{' '.join(words)}: {done.stderr}"
 
 
 class Network:

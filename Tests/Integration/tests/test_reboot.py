@@ -1,5 +1,6 @@
 """What a machine that starts again finds: a bare environment, perhaps no disk, perhaps several nodes."""
 
+import fcntl
 import os
 import re
 import select
@@ -44,7 +45,7 @@ def _checkout(context):
     if os.geteuid() != 0:
         raise needs_root("run programs as another user")
     checkout, home = context.scratch / "checkout", context.scratch / "home"
-    built = checkout / ".build-server"
+    built = checkout / ".build-server" / "release"
     for folder in (checkout / "Sources", built, home):
         folder.mkdir(parents=True)
     shutil.copytree(ROOT / "Deploy", checkout / "Deploy")
@@ -91,6 +92,8 @@ def test_deploy_run_starts_from_cron_without_swift_or_a_login_session(context):
 @pytest.mark.timeout(180)
 def test_deploy_run_manages_all_local_nodes_when_the_first_is_dead(context):
     run, _, _ = _checkout(context)
+    # These nodes choose their own peer ports, which `free_port` cannot reserve. Simultaneous runs take turns.
+    fcntl.flock(context.cleanup.enter_context(open("/tmp/warbler-test-peer-ports.lock", "a")), fcntl.LOCK_EX)
 
     def running(status):
         done = run("--status")

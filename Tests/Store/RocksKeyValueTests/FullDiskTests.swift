@@ -6,7 +6,7 @@ import Testing
 @Suite(
     "A full disk stops the store and loses nothing it promised",
     .serialized,
-    .enabled(if: SmallDisk.isPossible, "neither root nor user namespaces allow a mount here")
+    .enabled(if: SmallDisk.isPossible, "Cannot mount a file system. Run the tests as root.")
 )
 struct FullDiskTests {
     @Test("The first failure is final, in every call that writes", arguments: [true, false])
