@@ -58,8 +58,8 @@ swift_tests() {
 
 run_swift_tests() {
     local log=$RESULTS/$1.log xml=$RESULTS/$1.xml status
-    # The terminal shows only failures and the summary. The log has the complete output.
-    timeout --foreground --kill-after=30 3600 "$2/$UNIT_TESTS" --testing-library swift-testing \
+    # The terminal shows only failures and the summary, and colour codes would defeat that filter.
+    NO_COLOR=1 timeout --foreground --kill-after=30 3600 "$2/$UNIT_TESTS" --testing-library swift-testing \
         --xunit-output "$xml" "${@:3}" 2>&1 | tee "$log" | sed -unE '/^(✘|↳|✔ Test run)/p'
     status=${PIPESTATUS[0]}
     if [ "$status" -gt 1 ]; then
