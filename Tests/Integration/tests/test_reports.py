@@ -28,7 +28,11 @@ def test_reports_are_listed_until_closed_and_survive_a_kill(context):
     node.kill()
     node.start()
 
-    whole, one, person = _reports(node)
+    # The oldest report comes first, but reports in different partitions can have the same millisecond.
+    listed = _reports(node)
+    whole, one, person = sorted(listed, key=lambda report: report["user_id"] is not None)
+    times = [report["reported"] for report in (whole, one, person)]
+    assert [report["reported"] for report in listed] == times == sorted(times), listed
     assert (whole["by"], whole["room_id"], whole["event_id"]) == ("@anna:warbler.test", room, None)
     assert whole["reason"] is None, whole
     assert (one["by"], one["event_id"], one["sender"]) == (
