@@ -31,7 +31,7 @@ let settings: [SwiftSetting] = [
     .unsafeFlags(compilerFlags),
 ]
 
-/// A module without I/O, clock, randomness or `await` (kinds P and R of `Specs/Architecture.md`).
+/// A module without I/O, clock, randomness or `await` (kinds P and R of `Specs/Explanation/Architecture.md`).
 func pure(_ name: String, in group: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(
         name: name,

@@ -1,7 +1,7 @@
 import Testing
 
 /// What each module imports, and what kind it is. It says the same as `Package.swift` and the
-/// sources; amend all three, and the table of `Specs/Architecture.md`, together.
+/// sources; amend all three, and the table of `Specs/Explanation/Architecture.md`, together.
 enum ModuleTable {
     enum Kind {
         /// P and R of the architecture: no clock, no thread, no waiting, no chance, no output.

@@ -6,7 +6,7 @@ package import Primitives
 import Synchronization
 
 /// What carries messages between this node and the others of its cluster: mutual TLS 1.3, a connection for
-/// each lane and direction. Messages may be lost, as they always may (`Specs/Formats/PeerMessages.md`);
+/// each lane and direction. Messages may be lost, as they always may (`Specs/Reference/Formats/PeerMessages.md`);
 /// those of one lane come in order while a connection holds. Nobody who sends ever waits.
 ///
 /// `start` once, then `stop`.

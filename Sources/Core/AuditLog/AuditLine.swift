@@ -33,7 +33,7 @@ package struct AuditDetail: Hashable, Sendable {
     }
 }
 
-/// A leaf of the record: one JSON object, drawn in `Specs/Formats/Audit.md`. What is personal in it is sealed.
+/// A leaf of the record: one JSON object, drawn in `Specs/Reference/Formats/Audit.md`. What is personal in it is sealed.
 package struct AuditLine: Hashable, Sendable {
     private static let version = 1
     /// So a line stays within the 65,535 bytes that a bundle takes of one.

@@ -3,7 +3,7 @@ import MatrixRules
 package import Primitives
 
 /// A command as bytes, so that another node's partition can decide it. Drawn in
-/// `Specs/Formats/Commands.md`; each kind says itself how it is laid out, beside what it does.
+/// `Specs/Reference/Formats/Commands.md`; each kind says itself how it is laid out, beside what it does.
 extension Command {
     package static let version: UInt8 = 1
     /// Of anything that a command lists: more would not fit into one entry either.

@@ -4,7 +4,7 @@ package import Primitives
 /// What each kind of command provides: what it asks for, how that is written, and what comes of it.
 /// `decide` runs on the partition's leader; `Command.Action` lists all kinds.
 package protocol CommandPayload: Versioned {
-    /// Its number between nodes, for ever (`Specs/Formats/Commands.md`).
+    /// Its number between nodes, for ever (`Specs/Reference/Formats/Commands.md`).
     static var kind: UInt8 { get }
 
     /// Whether the answer is kept, so that a retry gets the same. Work of the partitions among

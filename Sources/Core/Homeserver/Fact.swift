@@ -1,7 +1,7 @@
 package import Primitives
 
 /// What happened. A decision made once by the leader; every replica folds it the same way and
-/// cannot refuse. Kinds are numbered for ever in `Specs/Formats/Facts.md`; a kind without a
+/// cannot refuse. Kinds are numbered for ever in `Specs/Reference/Formats/Facts.md`; a kind without a
 /// retention class does not compile.
 package enum Fact: Sendable, Hashable {
     // Rooms

@@ -4,7 +4,7 @@ import Encryption
 import Glibc
 import KeyFiles
 
-/// The record as files that others' programs read as well (`Specs/Formats/Audit.md`).
+/// The record as files that others' programs read as well (`Specs/Reference/Formats/Audit.md`).
 package struct ExportFolder: Sendable {
     private static let openersFolder = "openers"
     /// A bundle of the longest lines.

@@ -1,7 +1,7 @@
 package import Encryption
 package import Primitives
 
-/// What a target holds, and how far it goes: signed, and open to the servers (`Specs/Formats/Backup.md`). An object that
+/// What a target holds, and how far it goes: signed, and open to the servers (`Specs/Reference/Formats/Backup.md`). An object that
 /// no manifest names does not count.
 package struct BackupManifest: Hashable, Sendable {
     /// Objects of one kind that are to be read one after the other. Each digest is over the one before and the

@@ -26,7 +26,7 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
     }
 }
 
-/// `Specs/Formats/Snapshot.md`: frames that one recovery key opens, in the order they were written.
+/// `Specs/Reference/Formats/Snapshot.md`: frames that one recovery key opens, in the order they were written.
 enum ArchiveFormat {
     static let magic = Array("WBLSNAP1".utf8)
     static let version: UInt16 = 1

@@ -105,7 +105,7 @@ package struct SnapshotKey: Sendable {
     }
 }
 
-/// What stands in one frame of a snapshot (`Specs/Formats/Snapshot.md`).
+/// What stands in one frame of a snapshot (`Specs/Reference/Formats/Snapshot.md`).
 package enum SnapshotItem: Sendable {
     case manifest(SnapshotManifest)
     /// In order of their IDs, over all items.

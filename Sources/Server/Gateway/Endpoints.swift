@@ -1,7 +1,7 @@
 import Homeserver
 
 extension Endpoint {
-    /// Every endpoint; `Specs/Matrix/Coverage.md` is written from them. A path that is not here is
+    /// Every endpoint; `Specs/Reference/MatrixCoverage.md` is written from them. A path that is not here is
     /// answered 404 M_UNRECOGNIZED, another method on one of these paths 405.
     static let all: [Endpoint] = byAction.flatMap(\.endpoints)
 

@@ -11,7 +11,7 @@ import Threads
 /// It cannot be made anew, and to open it for writing is to change it: RocksDB puts the write-ahead
 /// files into tables up to the first byte that is damaged, and then deletes them, with all that lay
 /// behind. So it is looked at first, and opened for writing only once every partition's log is what
-/// was promised (Specs/Decisions/0004-judge-before-writing.md).
+/// was promised (Specs/Explanation/Decisions/0004-validate-before-writing.md).
 ///
 /// Where other nodes hold the same records, what is lost here is no reason to stay away: what can be read
 /// is kept, and the node fetches the rest (architecture 2.10).

@@ -6,7 +6,7 @@ package import Primitives
 import Threads
 
 /// Has the files of a cluster on every node: brings new ones to the disks of the others, and fetches what is missing here
-/// (`Specs/Formats/Blob.md`). Messages may be lost: what does not move is asked for again.
+/// (`Specs/Reference/Formats/Blob.md`). Messages may be lost: what does not move is asked for again.
 ///
 /// `@unchecked Sendable`: what varies belongs to the queue.
 package final class BlobExchange: @unchecked Sendable {

@@ -1,7 +1,7 @@
 import Encryption
 import Primitives
 
-/// `Specs/Formats/Blob.md`: a beginning, then frames that one key seals, which seals nothing else.
+/// `Specs/Reference/Formats/Blob.md`: a beginning, then frames that one key seals, which seals nothing else.
 enum BlobFormat {
     static let beginning = Array("WBLBLOB1".utf8)
     static let frameBytes = 64 * 1024

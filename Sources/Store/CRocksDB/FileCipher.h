@@ -1,4 +1,4 @@
-// Keys, headers and the key stream of encrypted files. Layout: Specs/Formats/EncryptedFile.md.
+// Keys, headers and the key stream of encrypted files. Layout: Specs/Reference/Formats/EncryptedFile.md.
 #pragma once
 
 #include <openssl/evp.h>

@@ -1,4 +1,4 @@
-// Write-ahead files, with room ahead of what is written (Specs/Formats/EncryptedFile.md).
+// Write-ahead files, with room ahead of what is written (Specs/Reference/Formats/EncryptedFile.md).
 #pragma once
 
 #include <rocksdb/file_system.h>

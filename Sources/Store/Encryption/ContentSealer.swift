@@ -26,7 +26,7 @@ package struct SealedHeader: Equatable, Sendable {
     package let userKey: KeyID
     package let epoch: UInt32
 
-    /// Reads the header of a sealed body (`Specs/Formats/SealedBody.md`).
+    /// Reads the header of a sealed body (`Specs/Reference/Formats/SealedBody.md`).
     package init(of sealed: ArraySlice<UInt8>) throws(SealError) {
         guard sealed.count >= SealedHeader.count + Cipher.tagCount else {
             throw .malformed("a sealed body has at least 39 bytes, not \(sealed.count)")

@@ -38,7 +38,7 @@ package struct ItemBinding: Sendable {
 ///
 /// An item may be sealed many times with different content, so every sealing takes a fresh
 /// 16-byte random salt into its key derivation; the nonce stays zero because no key is used
-/// twice. Layout: version, key ID, salt, ciphertext, tag (`Specs/Formats/SealedBody.md`).
+/// twice. Layout: version, key ID, salt, ciphertext, tag (`Specs/Reference/Formats/SealedBody.md`).
 package enum ItemSealer {
     package static let saltCount = 16
     package static let overhead = headerCount + Cipher.tagCount

@@ -1,6 +1,6 @@
 /// Why keys are not at hand: a code an operator can look up, what happened, and the way out.
 ///
-/// The codes are listed in `Specs/Formats/Keyring.md` and are never given a second meaning.
+/// The codes are listed in `Specs/Reference/Formats/Keyring.md` and are never given a second meaning.
 package struct KeyError: Error, Equatable, Sendable, CustomStringConvertible {
     package enum Code: String, Sendable, CaseIterable {
         /// The root key is missing, unreadable or not a key.

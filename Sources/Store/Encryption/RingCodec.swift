@@ -24,7 +24,7 @@ private enum RingFormat {
     static let slotsMax = 8
 }
 
-/// The bytes of a ring's file (`Specs/Formats/Keyring.md`).
+/// The bytes of a ring's file (`Specs/Reference/Formats/Keyring.md`).
 extension SealedRing {
     /// One file's bytes. `nonce` must be 12 fresh random bytes.
     package func encoded(nonce: [UInt8]) -> [UInt8] {

@@ -1,6 +1,6 @@
 package import Primitives
 
-// What nodes tell each other of the cluster's ring (`Specs/Formats/Keyring.md`). All of it are
+// What nodes tell each other of the cluster's ring (`Specs/Reference/Formats/Keyring.md`). All of it are
 // whole pictures, so one that is lost, late or doubled does no harm.
 
 /// All that a node's ring holds, for one that joins or lacks an epoch. The keys themselves are in

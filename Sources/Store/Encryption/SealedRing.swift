@@ -47,7 +47,7 @@ package struct RingEnvelope: Sendable {
     }
 }
 
-/// Keys that are kept in a file which a root key opens (Specs/Formats/Keyring.md). A value: every
+/// Keys that are kept in a file which a root key opens (Specs/Reference/Formats/Keyring.md). A value: every
 /// change gives the next generation, which becomes true when the shell has written it.
 package protocol SealedRing: Sendable {
     static var kind: RingKind { get }

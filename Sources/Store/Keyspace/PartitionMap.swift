@@ -1,7 +1,7 @@
 package import Primitives
 
 /// Which partition a room, an account or an alias belongs to (architecture 2.3).
-/// FNV-1a over the UTF-8 bytes: fixed for ever, drawn in `Specs/Formats/Keyspace.md`.
+/// FNV-1a over the UTF-8 bytes: fixed for ever, drawn in `Specs/Reference/Formats/Keyspace.md`.
 package struct PartitionMap: Sendable, Equatable {
     /// The configuration allows as many (`partitions.count`).
     package static let countMax = 4_095

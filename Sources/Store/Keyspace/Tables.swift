@@ -1,7 +1,7 @@
 import Primitives
 
 /// Every table of the `state` database: one byte behind partition and generation, before the rest of
-/// the key. `Specs/Formats/Keyspace.md` draws each row.
+/// the key. `Specs/Reference/Formats/Keyspace.md` draws each row.
 package enum Table: UInt8, Sendable, CaseIterable {
     /// Beside all generations of a partition: which there are.
     case generations = 0x00

@@ -13,7 +13,7 @@ package enum LogFamilies {
     package static let all = [records, passing, meta]
 }
 
-/// Keys of the `log` database (`Specs/Formats/LogRecord.md`). Big-endian, so key order is log
+/// Keys of the `log` database (`Specs/Reference/Formats/LogRecord.md`). Big-endian, so key order is log
 /// order within a partition.
 enum LogKeys {
     static let recordKeyCount = 10

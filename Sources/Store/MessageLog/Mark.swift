@@ -94,7 +94,7 @@ extension MessageLog {
     }
 }
 
-/// The bytes of a mark file (`Specs/Formats/Mark.md`): two slots of equal size, written in turn.
+/// The bytes of a mark file (`Specs/Reference/Formats/Watermark.md`): two slots of equal size, written in turn.
 package enum MarkCodec {
     private static let magic = Array("WBLMARK1".utf8)
     private static let headerCount = 8 + 8 + 8 + 4 + 4

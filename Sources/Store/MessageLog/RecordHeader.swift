@@ -34,7 +34,7 @@ package enum RetentionClass: UInt8, Sendable, CaseIterable {
     case passing = 1
 }
 
-/// The clear and permanent part of a record (`Specs/Formats/LogRecord.md`): 65 bytes, the same on
+/// The clear and permanent part of a record (`Specs/Reference/Formats/LogRecord.md`): 65 bytes, the same on
 /// every replica, covered by the chain.
 package struct RecordHeader: Hashable, Sendable {
     package static let count = 65

@@ -7,7 +7,7 @@ package protocol RowValue: Sendable {
 }
 
 /// A value with fields of its own. It starts with its version; drawn in
-/// `Specs/Formats/Keyspace.md`.
+/// `Specs/Reference/Formats/Keyspace.md`.
 package protocol Row: RowValue, Versioned {
     /// About how long it is, encoded: spares a large row from being copied as it grows.
     var sizeHint: Int { get }

@@ -7,7 +7,7 @@ package struct RowLayout: Hashable, Sendable, CustomStringConvertible {
     package let raw: UInt32
     package init(_ raw: UInt32) { self.raw = raw }
     /// What this code folds. Raise it when a fold makes other rows of the same facts, or makes them
-    /// under other keys: each start then folds its log anew. `Specs/Formats/Keyspace.md` lists what
+    /// under other keys: each start then folds its log anew. `Specs/Reference/Formats/Keyspace.md` lists what
     /// each number stands for.
     package static let current = RowLayout(6)
     package var description: String { String(raw) }

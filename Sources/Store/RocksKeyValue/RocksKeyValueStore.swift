@@ -1,7 +1,7 @@
 import CRocksDB
 package import KeyValue
 
-/// The store on disk: RocksDB, every file of it encrypted (Specs/Formats/EncryptedFile.md).
+/// The store on disk: RocksDB, every file of it encrypted (Specs/Reference/Formats/EncryptedFile.md).
 ///
 /// A node keeps two: the log with a write-ahead log and synced batches, and the state without
 /// one. Calls block on the disk; any thread may make them.

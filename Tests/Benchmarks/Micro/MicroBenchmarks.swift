@@ -1,6 +1,6 @@
 import Glibc
 
-/// What single parts do, without a server. A bar of `Specs/Performance.md` stands beside its
+/// What single parts do, without a server. A bar of `Specs/Explanation/Performance.md` stands beside its
 /// figure; a run of two seconds on a busy machine says nothing about speed.
 @main
 enum MicroBenchmarks {

@@ -4,7 +4,7 @@ import Partitions
 import Primitives
 import Testing
 
-/// What nodes say to each other about commands, as `Specs/Formats/Commands.md` draws it.
+/// What nodes say to each other about commands, as `Specs/Reference/Formats/Commands.md` draws it.
 @Suite("Forwarded commands")
 struct ForwardingTests {
     private func hex(_ bytes: [UInt8]) -> String {

@@ -6,7 +6,7 @@ import Primitives
 import Raft
 import Testing
 
-/// What nodes say to each other, as `Specs/Formats/PeerMessages.md` draws it.
+/// What nodes say to each other, as `Specs/Reference/Formats/PeerMessages.md` draws it.
 @Suite("Messages between nodes")
 struct PeerMessageTests {
     /// A new kind has its golden bytes here.

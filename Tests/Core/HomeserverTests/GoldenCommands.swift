@@ -22,7 +22,7 @@ private let phone = AddDevice(
     displayName: "Phone"
 )
 
-/// Commands and the bytes that another implementation of `Specs/Formats/Commands.md` made of them,
+/// Commands and the bytes that another implementation of `Specs/Reference/Formats/Commands.md` made of them,
 /// from the kind on. They may never change: a new layout is a new version, with golden bytes of its
 /// own.
 struct GoldenCommand: Sendable, CustomStringConvertible {

@@ -6,7 +6,7 @@ private let alice = "@a:t"
 private let room = "!r:t"
 private let time: UInt64 = 1_700_000_000_000
 
-/// Facts and the bytes that another implementation of `Specs/Formats/Facts.md` made of them. They
+/// Facts and the bytes that another implementation of `Specs/Reference/Formats/Facts.md` made of them. They
 /// may never change: a new layout is a new version, with golden bytes of its own.
 struct GoldenFact: Sendable, CustomStringConvertible {
     let fact: Fact

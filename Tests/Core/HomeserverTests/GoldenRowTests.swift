@@ -23,7 +23,7 @@ extension ErasureRow {
     static let golden = ErasureRow(subject: "!r", asker: alice, askedAt: 300)
 }
 
-/// Rows and the bytes that another implementation of `Specs/Formats/Keyspace.md` made of them. They
+/// Rows and the bytes that another implementation of `Specs/Reference/Formats/Keyspace.md` made of them. They
 /// may never change: a row that is laid out anew is a new version, with golden bytes of its own.
 @Suite("Golden rows")
 struct GoldenRowTests {

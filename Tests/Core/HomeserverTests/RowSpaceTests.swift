@@ -5,7 +5,7 @@ import Primitives
 import Projections
 import Testing
 
-/// Where rows lie, as `Specs/Formats/Keyspace.md` draws it.
+/// Where rows lie, as `Specs/Reference/Formats/Keyspace.md` draws it.
 @Suite("Where rows lie")
 struct RowSpaceTests {
     @Test("A key is its partition, its generation, its table, and the rest")

@@ -1,4 +1,4 @@
-"""Writes Specs/Matrix/Coverage.md: which operations of the Client-Server API are served, by which file, and which
+"""Writes Specs/Reference/MatrixCoverage.md: which operations of the Client-Server API are served, by which file, and which
 test asks for them. Read from the specification's OpenAPI, the gateway's sources and its tests; only the reasons why
 something is not served are kept here."""
 
@@ -9,7 +9,7 @@ from pathlib import Path
 from . import openapi
 
 ROOT = Path(__file__).resolve().parents[3]
-PAGE = ROOT / "Specs/Matrix/Coverage.md"
+PAGE = ROOT / "Specs/Reference/MatrixCoverage.md"
 COMMAND = "Tests/Integration/write-coverage"
 GATEWAY = ROOT / "Sources/Server/Gateway"
 TESTS = ROOT / "Tests/Server/GatewayTests"

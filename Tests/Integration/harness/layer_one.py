@@ -1,4 +1,4 @@
-"""Opens a stopped node's files with its root key, written from Specs/Formats alone.
+"""Opens a stopped node's files with its root key, written from Specs/Reference/Formats alone.
 
 What this finds is what somebody has who stole the disk and the root key, but no room's or user's
 key: the outer layer of encryption is open, the inner is not.
@@ -61,7 +61,7 @@ class _Reader:
 
 
 class _Ring:
-    """A ring's file, opened (Specs/Formats/Keyring.md): the node's, or the cluster's."""
+    """A ring's file, opened (Specs/Reference/Formats/Keyring.md): the node's, or the cluster's."""
 
     NODE, CLUSTER = 1, 2
 
@@ -157,7 +157,7 @@ def written(path):
 
 
 def open_file(path, keys):
-    """The plain bytes of a database file (Specs/Formats/EncryptedFile.md); None if it is none."""
+    """The plain bytes of a database file (Specs/Reference/Formats/EncryptedFile.md); None if it is none."""
     data = written(path)
     if len(data) < HEADER_BYTES or data[:8] != MAGIC:
         return None

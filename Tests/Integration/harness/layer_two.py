@@ -1,4 +1,4 @@
-"""Opens what the outer layer's keys leave sealed, written from Specs/Formats alone.
+"""Opens what the outer layer's keys leave sealed, written from Specs/Reference/Formats alone.
 
 This is somebody who has the whole data folder, the key rings in both their generations and the root
 key, and looks for a key at every byte of every file, in whatever is left there: live rows, rows
@@ -94,7 +94,7 @@ def bodies(opened, event_id):
 
 
 def open_body(sealed, room_key, user_key, room, event_id, kind):
-    """The content of an event (Specs/Formats/SealedBody.md), or None."""
+    """The content of an event (Specs/Reference/Formats/SealedBody.md), or None."""
     secret = hmac.digest(user_key, room_key, "sha256")
     info = b"warbler/ev/1" + event_id.encode()
     key = hmac.digest(secret, info + b"\x01", "sha256")

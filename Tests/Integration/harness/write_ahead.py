@@ -1,6 +1,6 @@
 """What a write-ahead file of the log says, and which records a damaged byte of it may cost.
 
-Written from `Specs/Formats` and RocksDB's `log_format.h`: blocks of 32 KiB hold pieces of writes, a
+Written from `Specs/Reference/Formats` and RocksDB's `log_format.h`: blocks of 32 KiB hold pieces of writes, a
 write holds rows, and a row of family 1 is a record under its partition and index.
 """
 

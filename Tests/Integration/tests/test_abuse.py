@@ -172,7 +172,7 @@ def test_forged_sync_tokens_and_member_events_grant_no_access(context):
 
 
 def _forged(token, index):
-    """The token with this index for every partition (Specs/Formats/StreamToken.md)."""
+    """The token with this index for every partition (Specs/Reference/Formats/StreamToken.md)."""
     raw = base64.urlsafe_b64decode(token[1:] + "=" * (-len(token[1:]) % 4))
     place = 1
 

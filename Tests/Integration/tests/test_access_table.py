@@ -1,4 +1,4 @@
-"""Three nodes are held to tables that people wrote: roles × actions in Specs/Access.md, and the addresses here."""
+"""Three nodes are held to tables that people wrote: roles × actions in Specs/Explanation/AccessControl.md, and the addresses here."""
 
 import itertools
 import json
@@ -61,7 +61,7 @@ ABOVE = {
 
 def _table():
     """command → role → "✓", "2" or nothing."""
-    lines = (ROOT / "Specs/Access.md").read_text().split("### The table")[1].split("###")[0].splitlines()
+    lines = (ROOT / "Specs/Explanation/AccessControl.md").read_text().split("### The table")[1].split("###")[0].splitlines()
     head, _, *rows = ([cell.strip() for cell in line.split("|")[2:-1]] for line in lines if line.startswith("|"))
     table = {command: dict(zip(head, row[:-1])) for row in rows for command in re.findall("`(.*?)`", row[-1])}
     rules = (ROOT / "Sources/Server/WarblerServer/Access/CommandRule.swift").read_text()
@@ -77,7 +77,7 @@ def _request(command, arguments):
 
 def _routes():
     """(name, method, its paths in turn), of the page that a unit test holds against the router."""
-    served = (ROOT / "Specs/Matrix/Coverage.md").read_text().split("## Not served")[0]
+    served = (ROOT / "Specs/Reference/MatrixCoverage.md").read_text().split("## Not served")[0]
     found = re.findall(r"(?m)^\| `(\w+) (\S+)` \| (.*?) \|", served)
     assert len(found) > 150
     for method, path, versions in found + [("GET", f"/{one}", "—") for one in ("livez", "readyz", "health", "metrics")]:

@@ -32,7 +32,7 @@ FAILURES_MAX = 40
 #: A code of the catalogue; the warning about where the test's root key lies says nothing.
 CODE = re.compile(r"\bE-(?!KEY-003)[A-Z]+-\w+")
 SETTINGS = {"partitions": {"count": 4}, "logging": {"level": "info"}}
-#: A table's block has 8 KiB, and a record takes 98 bytes at least (Specs/Formats/LogRecord.md).
+#: A table's block has 8 KiB, and a record takes 98 bytes at least (Specs/Reference/Formats/LogRecord.md).
 RECORDS_PER_TABLE_BLOCK = 8_192 // 98 + 1
 DAMAGED_STATUS = 2
 

@@ -1,4 +1,4 @@
-"""Specs/Matrix/Coverage.md says what is so."""
+"""Specs/Reference/MatrixCoverage.md says what is so."""
 
 import difflib
 

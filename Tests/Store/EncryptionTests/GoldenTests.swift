@@ -2,7 +2,7 @@ import Encryption
 import Primitives
 import Testing
 
-/// Bytes that another implementation of `Specs/Formats` produced. They may never change: what is
+/// Bytes that another implementation of `Specs/Reference/Formats` produced. They may never change: what is
 /// sealed today must open in ten years. A new version gets a golden value of its own.
 @Suite("Golden bytes of what is sealed")
 struct GoldenTests {

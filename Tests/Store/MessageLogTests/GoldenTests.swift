@@ -4,7 +4,7 @@ import MessageLog
 import Primitives
 import Testing
 
-/// Rows that another implementation of `Specs/Formats` produced. They may never change; a new
+/// Rows that another implementation of `Specs/Reference/Formats` produced. They may never change; a new
 /// version gets golden rows of its own.
 @Suite("Golden rows of the log")
 struct GoldenTests {

@@ -3,7 +3,7 @@ import KeyValue
 import RocksKeyValue
 import Testing
 
-/// Bytes made by another implementation of Specs/Formats/EncryptedFile.md, with the key of
+/// Bytes made by another implementation of Specs/Reference/Formats/EncryptedFile.md, with the key of
 /// epoch 1 and the store ID of `keyring()`. They must open for as long as version 1 is read.
 @Suite("Files of version 1 open in every release")
 struct GoldenTests {

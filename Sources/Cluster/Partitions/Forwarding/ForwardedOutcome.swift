@@ -3,7 +3,7 @@ import MatrixModel
 package import Primitives
 
 /// What became of a forwarded command, on its way back to the gateway that handed it over
-/// (`Specs/Formats/Commands.md`).
+/// (`Specs/Reference/Formats/Commands.md`).
 package struct ForwardedOutcome: Versioned {
     /// At or past the clock of what was recorded: the gateway's goes past it before it answers.
     package var clock: HybridTimestamp

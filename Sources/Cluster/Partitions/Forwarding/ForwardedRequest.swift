@@ -2,7 +2,7 @@ package import Homeserver
 package import Primitives
 
 /// What the gateway of one node hands to the partition's leader on another
-/// (`Specs/Formats/Commands.md`).
+/// (`Specs/Reference/Formats/Commands.md`).
 package struct ForwardedRequest: Versioned {
     package enum Content: Hashable, Sendable {
         case command(Command)

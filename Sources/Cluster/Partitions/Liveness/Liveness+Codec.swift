@@ -1,7 +1,7 @@
 import Homeserver
 package import Primitives
 
-// Bytes of what nodes say of their being alive (`Specs/Formats/PeerMessages.md`).
+// Bytes of what nodes say of their being alive (`Specs/Reference/Formats/PeerMessages.md`).
 
 extension SupportRequest: PeerPayload {
     package static var kind: UInt8 { 16 }

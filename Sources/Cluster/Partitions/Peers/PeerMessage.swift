@@ -3,7 +3,7 @@ package import Primitives
 package import Raft
 
 /// What one node says to another: a table of contents. Any of it may be lost, come late, twice or in
-/// another order (`Specs/Formats/PeerMessages.md`).
+/// another order (`Specs/Reference/Formats/PeerMessages.md`).
 package enum PeerMessage: Hashable, Sendable {
     /// Between two replicas of a partition.
     case raft(PartitionID, Message)

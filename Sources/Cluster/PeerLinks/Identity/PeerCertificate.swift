@@ -3,7 +3,7 @@ import NIOCore
 import NIOSSL
 
 /// The certificate that a node shows to others, made of its key alone: TLS asks for one, and nobody reads
-/// more of it than the key (`Specs/Decisions/0005-nodes-known-by-key.md`).
+/// more of it than the key (`Specs/Explanation/Decisions/0005-nodes-known-by-key.md`).
 package struct PeerCertificate {
     /// The two ends of a certificate's time, as X.509 writes them.
     package struct Validity: Sendable {

@@ -1,7 +1,7 @@
 import Glibc
 package import NIOCore
 
-/// What a frame holds. Numbers are sent: never renumber (`Specs/Formats/PeerLinks.md`).
+/// What a frame holds. Numbers are sent: never renumber (`Specs/Reference/Formats/PeerLinks.md`).
 package enum FrameKind: UInt8 {
     case hello = 1
     case welcome = 2

@@ -51,7 +51,7 @@ package struct MediaRow: Row {
 
 /// Where a file is, and what opens it.
 package struct StoredMedia: Sendable, Hashable {
-    /// What encrypts it is called by its own SHA-256 (`Specs/Formats/Blob.md`).
+    /// What encrypts it is called by its own SHA-256 (`Specs/Reference/Formats/Blob.md`).
     package var blob: Digest
     /// Bytes as they were uploaded.
     package var size: UInt64

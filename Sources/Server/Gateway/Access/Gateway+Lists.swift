@@ -4,7 +4,7 @@ import Identity
 import MatrixModel
 import Reading
 
-/// From where who may come (`Specs/Access.md`).
+/// From where who may come (`Specs/Explanation/AccessControl.md`).
 extension Gateway {
     /// From memory, as this node has the lists: cheap enough for every request.
     /// - Parameter role: nil for who is not known; then only everybody's lists count.

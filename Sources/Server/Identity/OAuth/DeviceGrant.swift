@@ -3,7 +3,7 @@ import MatrixModel
 import Primitives
 
 /// The codes and tokens of `warbler login` (RFC 8628). Each proves itself at every node, so that nothing is kept for
-/// whoever asks for a code. Drawn in `Specs/Formats/AccessToken.md`.
+/// whoever asks for a code. Drawn in `Specs/Reference/Formats/AccessToken.md`.
 package struct DeviceGrant: Sendable {
     /// Milliseconds.
     package static let codeLifetime: UInt64 = 10 * minute

@@ -9,7 +9,7 @@ package import Primitives
 /// the renewal that gave it out; when it ends; and a seal that only these servers can make. So one stored number tells
 /// what is void: the latest renewal whose tokens the client uses. A renewal may be repeated, at
 /// whichever node, and a cluster that goes on from a backup knows what was given out after that was made.
-/// `Specs/Formats/AccessToken.md` draws them.
+/// `Specs/Reference/Formats/AccessToken.md` draws them.
 package struct RenewableTokens: Sendable {
     package struct Token: Sendable {
         /// Of the account.

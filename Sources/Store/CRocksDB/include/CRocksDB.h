@@ -1,4 +1,4 @@
-// A C face over RocksDB and its encrypting file system (Specs/Formats/EncryptedFile.md).
+// A C face over RocksDB and its encrypting file system (Specs/Reference/Formats/EncryptedFile.md).
 //
 // Rules of this face:
 // - No call throws, and no input makes it abort: Debian builds RocksDB with assertions on, so

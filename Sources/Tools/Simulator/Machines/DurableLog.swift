@@ -97,7 +97,7 @@ struct DurableLog {
 }
 
 /// A row of the records family: a header, the chain value behind it, and the body if it is kept here
-/// (`Specs/Formats/LogRecord.md`).
+/// (`Specs/Reference/Formats/LogRecord.md`).
 struct RecordRow {
     let seal: RecordSeal
     /// What it says about the partition's members.

@@ -8,7 +8,7 @@ struct AuditCommands: ParsableCommand {
         commandName: "audit",
         abstract: "Reads the record of logins and privileged acts, and proves that nobody bent it.",
         discussion:
-            "Reading it is recorded, too. Specs/Record.md says what it holds, and for how long.",
+            "Reading it is recorded, too. Specs/Explanation/AuditLogAndPrivacy.md says what it holds, and for how long.",
         subcommands: [
             AuditList.self, AuditShow.self, AuditStatus.self, AuditExport.self, AuditVerify.self,
         ]

@@ -28,7 +28,7 @@ struct CoverageTests {
     /// The rows of what is served, and of what is not.
     private func rows() throws -> (served: [Row], missing: [Row]) {
         let page = try contents(
-            of: #filePath.text(before: "/Tests/Server/") + "/Specs/Matrix/Coverage.md"
+            of: #filePath.text(before: "/Tests/Server/") + "/Specs/Reference/MatrixCoverage.md"
         )
         let end = try #require(page.ranges(of: "## Not served").first)
         func rows(_ part: Substring) -> [Row] {
@@ -37,7 +37,7 @@ struct CoverageTests {
         return (rows(page[..<end.lowerBound]), rows(page[end.upperBound...]))
     }
 
-    @Test("Specs/Matrix/Coverage.md names exactly the router's endpoints")
+    @Test("Specs/Reference/MatrixCoverage.md names exactly the router's endpoints")
     func page() throws {
         let (served, missing) = try rows()
         let named = served.flatMap(\.names)

@@ -2,7 +2,7 @@ import Testing
 
 /// What passkeys answered to the questions of `PasskeyTests`: a whole device of the package `soft-webauthn`, and two
 /// more kinds of keys by the packages `fido2` and `cryptography`. The questions were sealed there, too, by what
-/// `Specs/Formats/AccessToken.md` says.
+/// `Specs/Reference/Formats/AccessToken.md` says.
 struct PasskeyVector: Sendable, CustomTestStringConvertible {
     static let questionToAdd = """
         AQEBAQEBAQEBAQEB7wuWujCaxNfo03uDDFuTa675_XHNg7qLL6ahyQR_x1lnXc6RB7SbZzyy_-fgYBGvlROpA1\
