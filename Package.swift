@@ -31,7 +31,7 @@ let settings: [SwiftSetting] = [
     .unsafeFlags(compilerFlags),
 ]
 
-/// A module without I/O, clock, randomness or `await` (kinds P and R of `Specs/Explanation/Architecture.md`).
+/// A pure module, which uses no I/O, clock, randomness or `await`. See `Specs/Development/Modules.md`.
 func pure(_ name: String, in group: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(
         name: name,
@@ -41,7 +41,7 @@ func pure(_ name: String, in group: String, _ dependencies: [Target.Dependency] 
     )
 }
 
-/// A module that touches the world (kind E).
+/// An effectful module, which may use threads, files, sockets and clocks.
 func effectful(_ name: String, in group: String, _ dependencies: [Target.Dependency] = []) -> Target
 {
     pure(name, in: group, dependencies)
@@ -188,7 +188,8 @@ let package = Package(
                 "Threads",
             ]
         ),
-        effectful("Observability", in: "Server", [logging]),
+        .target(name: "CBuildInfo", path: "Sources/Server/CBuildInfo"),
+        effectful("Observability", in: "Server", ["CBuildInfo", logging]),
         .target(
             name: "CZlib",
             path: "Sources/Server/CZlib",
@@ -335,6 +336,12 @@ let package = Package(
                 "MessageLog", "Projections", "RocksKeyValue", "Partitions", "MultiRaft", arguments,
             ],
             path: "Tests/Integration/Forger",
+            swiftSettings: settings + [.unsafeFlags(["-Onone"])]
+        ),
+        .executableTarget(
+            name: "reference-data",
+            dependencies: ["AdminProtocol", "Configuration", "Homeserver", "Observability"],
+            path: "Tests/Documentation/ReferenceData",
             swiftSettings: settings + [.unsafeFlags(["-Onone"])]
         ),
         .target(

@@ -1,22 +1,22 @@
 # shellcheck shell=bash
-# What Deploy/run looks at before it does anything: all at once, in plain words.
+# The preflight checks of Deploy/run. All checks run first, so that every problem is reported at once.
 
 PROBLEMS=() WARNINGS=() KEEP_BUILD=''
 problem() { PROBLEMS+=("$1"); }
 warning() { WARNINGS+=("$1"); }
 
-check_everything() {
+run_preflight_checks() {
     check_system
     check_processor
     check_swift
     check_memory
     check_disk
     check_address
-    check_folders
+    check_directories
     local line
-    for line in "${WARNINGS[@]}"; do printf 'Note: %s\n' "$line"; done
+    for line in "${WARNINGS[@]}"; do printf 'Warning: %s\n' "$line"; done
     [ "${#PROBLEMS[@]}" -gt 0 ] || return 0
-    printf '\nBefore this can work:\n\n' >&2
+    printf '\nCannot start Warbler. Fix these problems and run the command again:\n\n' >&2
     for line in "${PROBLEMS[@]}"; do printf '  * %s\n' "$line" >&2; done
     printf '\nNothing was changed.\n' >&2
     return 1
@@ -30,12 +30,12 @@ check_system() {
         name=$(. /etc/os-release && printf '%s' "${PRETTY_NAME-}")
     fi
     if [ "$id" = debian ] && [ "${version%%.*}" -ge 12 ] 2>/dev/null; then return; fi
-    # testing and unstable have no number.
+    # Debian testing and unstable have no version number.
     if [ "$id" = debian ] && [ -z "$version" ]; then return; fi
     if command -v apt-get >/dev/null && [ "$id" != debian ]; then
-        warning "This is ${name:-not Debian}; it was tried on Debian 12 and later only."
+        warning "This system is ${name:-not Debian}. Warbler is tested only on Debian 12 and later."
     else
-        problem "This is ${name:-an unknown system}. Debian 12 or later is needed."
+        problem "This system is ${name:-unknown}. Warbler requires Debian 12 or later."
     fi
 }
 
@@ -43,27 +43,27 @@ check_processor() {
     case $(uname -m) in
     x86_64 | aarch64) ;;
     *)
-        problem "The processor is $(uname -m); x86_64 or aarch64 is needed."
+        problem "The processor architecture is $(uname -m). Warbler requires x86_64 or aarch64."
         return
         ;;
     esac
-    # Without it everything works, many times slower: every byte on disk is encrypted.
+    # All stored data is encrypted, and AES is many times slower without hardware support.
     grep -qiwE 'aes' /proc/cpuinfo ||
-        problem "The processor has no AES instructions, or the virtual machine hides them."
+        problem "Warbler requires a processor with AES instructions. In a virtual machine, enable them for the guest."
 }
 
-# Whoever starts what is built needs none: at a reboot, PATH has little in it.
+# Swift is needed only to build. A start from cron has a minimal PATH and uses the existing build.
 check_swift() {
     local major minor
     sources_changed || return 0
     read -r major minor < <(swift_version) || true
     if [ -z "${major-}" ] && [ -x "$DAEMON" ] && [ -x "$CLI" ]; then
-        warning "The sources have changed, and there is no Swift in PATH to build them: what was built before is started."
+        warning "The sources have changed, but Swift is not in PATH. Starting the previous build."
         KEEP_BUILD=yes
     elif [ -z "${major-}" ]; then
-        problem "There is no Swift in PATH. Get 6.2 or later from https://www.swift.org/install/linux/ and put its usr/bin into PATH."
+        problem "Swift is not in PATH. Install Swift 6.2 or later from https://www.swift.org/install/linux/ and add its usr/bin directory to PATH."
     elif [ "$major" -lt 6 ] || { [ "$major" -eq 6 ] && [ "$minor" -lt 2 ]; }; then
-        problem "Swift $major.$minor is in PATH; 6.2 or later is needed: https://www.swift.org/install/linux/"
+        problem "Swift $major.$minor is too old. Install Swift 6.2 or later from https://www.swift.org/install/linux/"
     fi
 }
 
@@ -72,13 +72,13 @@ check_memory() {
     kib=$(awk '/^(MemAvailable|SwapFree):/ { sum += $2 } END { print sum + 0 }' /proc/meminfo)
     mib=$((kib / 1024))
     if [ -z "$KEEP_BUILD" ] && sources_changed && [ "$mib" -lt 3072 ]; then
-        problem "$mib MiB of memory are free; building needs 3072. Stop something, or add swap."
+        problem "The build requires 3072 MiB of free memory, but only $mib MiB is available. Stop other programs or add swap space."
     elif [ "$mib" -lt 512 ]; then
-        problem "$mib MiB of memory are free; the server needs 512."
+        problem "The server requires 512 MiB of free memory, but only $mib MiB is available."
     fi
 }
 
-# The nearest folder above a path that exists.
+# Prints the path if it is an existing directory, or otherwise its nearest existing ancestor.
 existing_parent() {
     local path=$1
     while [ ! -d "$path" ]; do path=$(dirname "$path"); done
@@ -92,12 +92,12 @@ check_disk() {
     if [ ! -x "$DAEMON" ]; then
         free=$(free_mib "$ROOT")
         [ "$free" -ge 4096 ] ||
-            problem "$free MiB are free where this checkout lies; the first build needs 4096."
+            problem "The first build requires 4096 MiB of disk space in $ROOT, but only $free MiB is free."
     fi
     free=$(free_mib "$DATA")
-    # A server that has data runs with less, and says so itself.
+    # An existing server may start with less space, and reports low disk space itself.
     [ "$free" -ge 2048 ] || [ -e "$DATA/identity" ] ||
-        problem "$free MiB are free for the data ($DATA); below 1024 the server refuses writes, so at least 2048 are needed."
+        problem "A new server requires 2048 MiB of disk space in $DATA, but only $free MiB is free. Free some space or choose another directory with --data."
 }
 
 is_loopback() {
@@ -112,33 +112,33 @@ check_address() {
         ;;
     esac
     if [ "$PORT" -lt 1 ] || [ "$PORT" -gt 65535 ]; then
-        problem "Port $PORT does not exist: 1 to 65535."
+        problem "Port $PORT is invalid. Choose a port from 1 to 65535."
         return
     fi
     if [ -n "$TLS_CERT" ] || [ -n "$TLS_KEY" ]; then
         if [ -z "$TLS_CERT" ] || [ -z "$TLS_KEY" ]; then
-            problem "--tls-cert and --tls-key go together."
+            problem "--tls-cert and --tls-key must be used together."
         fi
-        [ -z "$TLS_CERT" ] || [ -r "$TLS_CERT" ] || problem "$TLS_CERT cannot be read."
-        [ -z "$TLS_KEY" ] || [ -r "$TLS_KEY" ] || problem "$TLS_KEY cannot be read."
+        [ -z "$TLS_CERT" ] || [ -r "$TLS_CERT" ] || problem "Cannot read the TLS certificate $TLS_CERT."
+        [ -z "$TLS_KEY" ] || [ -r "$TLS_KEY" ] || problem "Cannot read the TLS private key $TLS_KEY."
     elif ! is_loopback "$HOST" && [ -z "$BEHIND_PROXY" ]; then
-        problem "Plain HTTP is served on this machine only (127.0.0.1). For $HOST give --tls-cert and --tls-key, or say --behind-proxy if a reverse proxy ends TLS."
+        problem "Plain HTTP is allowed only on a loopback address. To listen on $HOST, add --tls-cert and --tls-key, or add --behind-proxy if a reverse proxy terminates TLS."
     fi
     if [ "$PORT" -lt 1024 ] && [ "$(id -u)" -ne 0 ]; then
-        problem "Port $PORT is for root only; take one from 1024 on."
+        problem "Only root can listen on port $PORT. Choose port 1024 or higher."
     fi
     local own holder
     own=$(running_pid)
     holder=$(port_holder "$PORT")
-    # A server that runs lets nobody but root look into it.
+    # warblerd is not dumpable, so only root can list its file descriptors.
     if [ "$holder" = hidden ] && [ -n "$own" ]; then holder=$own; fi
     if [ -n "$holder" ] && [ "$holder" != "$own" ]; then
-        problem "Port $PORT is taken by $(describe_process "$holder"). Stop that, or choose another with --listen $HOST:PORT."
+        problem "Port $PORT is in use by $(describe_process "$holder"). Stop that process or choose another port with --listen $HOST:PORT."
     fi
 }
 
-# The process that listens on a TCP port; `?` when it is another user's, `hidden` when it is this
-# user's and its files cannot be listed.
+# Prints the PID of the process that listens on a TCP port. Prints `?` if the process belongs to another
+# user, and `hidden` if it belongs to this user but its file descriptors cannot be listed.
 port_holder() {
     local hex inode uid link
     printf -v hex '%04X' "$1"
@@ -158,20 +158,21 @@ port_holder() {
 
 describe_process() {
     if [ "$1" = '?' ]; then
-        printf 'a process of another user (as root, ss -ltnp tells which)'
+        printf 'a process of another user (run ss -ltnp as root to identify it)'
     elif [ "$1" = hidden ]; then
-        printf 'another warblerd of yours, or a process that hides as one does'
+        printf 'one of your processes, probably another warblerd'
     else
         printf '%s (PID %s)' "$(cat "/proc/$1/comm" 2>/dev/null)" "$1"
     fi
 }
 
-check_folders() {
-    local folder parent
-    for folder in "$CONFIG_DIR" "$DATA" "$LOG_DIR" "$RUN_DIR"; do
-        parent=$(existing_parent "$folder")
-        [ -w "$parent" ] || problem "$folder cannot be made or written: $parent is not yours."
+check_directories() {
+    local directory parent
+    for directory in "$CONFIG_DIR" "$DATA" "$LOG_DIR" "$RUN_DIR"; do
+        parent=$(existing_parent "$directory")
+        [ -w "$parent" ] || problem "Cannot use the directory $directory: you do not have write permission for $parent."
     done
     # sockaddr_un holds 107 bytes.
-    [ "${#SOCKET}" -le 107 ] || problem "$SOCKET is too long for a socket: choose a shorter --run-dir."
+    [ "${#SOCKET}" -le 107 ] ||
+        problem "The socket path $SOCKET is longer than 107 bytes. Choose a shorter --run-dir."
 }

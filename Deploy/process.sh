@@ -1,24 +1,24 @@
 # shellcheck shell=bash
-# The server as a process: starting it in the background, asking how it is, stopping it.
+# Starts, probes and stops the server process. Sourced by Deploy/run.
 
-# The PID of this server, if it runs. A number in a file may belong to somebody else by now, so
-# its command line must name our configuration.
+# Prints the server's PID if it is running. The PID in the file may have been reused, so the command
+# line of the process must contain this server's configuration file.
 running_pid() {
     local pid
     pid=$(cat "$PID_FILE" 2>/dev/null) || return 0
     case $pid in '' | *[!0-9]*) return 0 ;; esac
-    local words word
-    mapfile -d '' -t words 2>/dev/null <"/proc/$pid/cmdline" || return 0
-    for word in "${words[@]}"; do
-        [ "$word" != "$CONFIG" ] || printf '%s' "$pid"
+    local args arg
+    mapfile -d '' -t args 2>/dev/null <"/proc/$pid/cmdline" || return 0
+    for arg in "${args[@]}"; do
+        [ "$arg" != "$CONFIG" ] || printf '%s' "$pid"
     done
 }
 
 start_server() {
     (umask 077 && touch "$LOG")
-    printf 'Starting.\n'
+    printf 'Starting Warbler.\n'
     LOG_START=$(wc -c <"$LOG")
-    # A session of its own: closing the terminal does not reach it. Core files could hold keys.
+    # setsid detaches the server from the terminal. Core dumps are disabled because they could contain keys.
     (
         umask 077
         ulimit -c 0
@@ -30,7 +30,7 @@ start_server() {
     )
     local pid
     pid=$(cat "$PID_FILE")
-    # Until the exec, the command line is still the shell's.
+    # The process has the command line of this shell until it calls exec.
     for _ in 1 2 3 4 5 6 7 8 9 10; do
         [ -z "$(running_pid)" ] || return 0
         [ -d "/proc/$pid" ] || break
@@ -39,10 +39,10 @@ start_server() {
     [ -n "$(running_pid)" ] || start_failed
 }
 
-# Shows what the server said, and what its error code means.
+# Prints the log of the failed start and the explanation of its last error code.
 start_failed() {
     local code
-    printf '\nThe server did not start. It said:\n\n' >&2
+    printf '\nThe server failed to start. The log ends with:\n\n' >&2
     tail -c "+$((${LOG_START:-0} + 1))" "$LOG" | tail -n 20 | sed 's/^/    /' >&2
     code=$(tail -c "+$((${LOG_START:-0} + 1))" "$LOG" | grep -oE '\bE-[A-Z]+(-[A-Z0-9]+)*\b' |
         tail -n 1)
@@ -50,27 +50,27 @@ start_failed() {
         printf '\n' >&2
         "$CLI" explain "$code" >&2
     fi
-    printf '\nThe whole log: %s\n' "$LOG" >&2
+    printf '\nThe complete log is in %s.\n' "$LOG" >&2
     return 1
 }
 
-# The status of GET /readyz, and the body in READY_BODY: by curl, or by bash itself.
+# Prints the HTTP status of GET /readyz. Without curl, it uses bash for HTTP and the CLI for HTTPS.
 readiness() {
-    local answer
+    local output
     if command -v curl >/dev/null; then
-        answer=$(curl -sk --noproxy '*' -m 5 -w '\n%{http_code}' "$BASE_URL/readyz" 2>/dev/null)
-        printf '%s' "${answer##*$'\n'}"
+        output=$(curl -sk --noproxy '*' -m 5 -w '\n%{http_code}' "$BASE_URL/readyz" 2>/dev/null)
+        printf '%s' "${output##*$'\n'}"
     elif [ "$SCHEME" = http ]; then
-        answer=$(
+        output=$(
             exec 2>/dev/null
-            exec 3<>"/dev/tcp/$NEAR_HOST/$PORT" || exit
+            exec 3<>"/dev/tcp/$CONNECT_HOST/$PORT" || exit
             printf 'GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n' >&3
             timeout 5 head -n 1 <&3
         )
-        printf '%s' "$answer" | cut -d' ' -f2
+        printf '%s' "$output" | cut -d' ' -f2
     else
-        answer=$("$CLI" status --json --socket "$SOCKET" 2>/dev/null)
-        if [[ $answer =~ '"ready": true' ]]; then printf 200; fi
+        output=$("$CLI" status --json --socket "$SOCKET" 2>/dev/null)
+        if [[ $output =~ '"ready": true' ]]; then printf 200; fi
     fi
 }
 
@@ -79,7 +79,7 @@ readiness_reasons() {
     curl -sk --noproxy '*' -m 5 "$BASE_URL/readyz" 2>/dev/null | tr -d '\n' | cut -c 1-200
 }
 
-# A long log takes its time to be replayed: waits as long as the server lives and says why.
+# Waits up to 30 minutes, because replaying a long log is slow. Prints the reason every 10 seconds.
 wait_until_ready() {
     local began=$SECONDS next=$((SECONDS + 10))
     while [ "$(readiness)" != 200 ]; do
@@ -89,17 +89,17 @@ wait_until_ready() {
         fi
         if [ "$SECONDS" -ge "$next" ]; then
             next=$((SECONDS + 10))
-            printf '  not ready after %s: %s\n' "$(span $((SECONDS - began)))" "$(readiness_reasons)"
+            printf '  not ready after %s: %s\n' "$(format_duration $((SECONDS - began)))" "$(readiness_reasons)"
         fi
         if [ $((SECONDS - began)) -ge 1800 ]; then
-            printf 'It is still not ready after half an hour; it goes on. Log: %s\n' "$LOG" >&2
+            printf 'The server is running but is not ready after 30 minutes. Check the log in %s.\n' "$LOG" >&2
             return 1
         fi
         sleep 0.2
     done
 }
 
-# Asks it to finish what is under way; after a minute it is ended, which costs no data.
+# Requests a graceful shutdown and kills the server after a minute. Acknowledged writes are durable.
 stop_server() {
     local pid began=$SECONDS
     pid=$(running_pid)
@@ -107,10 +107,10 @@ stop_server() {
         rm -f "$PID_FILE"
         return 0
     fi
-    kill -TERM "$pid" 2>/dev/null || { printf 'PID %s cannot be stopped by you.\n' "$pid" >&2; return 1; }
+    kill -TERM "$pid" 2>/dev/null || { printf 'Cannot stop process %s. Run as its owner or as root.\n' "$pid" >&2; return 1; }
     while [ -n "$(running_pid)" ]; do
         if [ $((SECONDS - began)) -ge 60 ]; then
-            printf 'It did not stop within a minute and is ended; nothing acknowledged is lost.\n'
+            printf 'Killing the server because it did not stop within a minute. No acknowledged write is lost.\n'
             kill -KILL "$pid" 2>/dev/null
             sleep 1
             break

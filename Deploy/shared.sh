@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What the scripts of this folder share. Sourced, never run.
+# Variables and functions that the Deploy scripts share. This file is sourced.
 
 # shellcheck disable=SC2034
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -10,7 +10,7 @@ UNIT_TESTS=warblerPackageTests.xctest
 
 # The programs that only tests and benchmarks run.
 # shellcheck disable=SC2034
-TEST_PROGRAMS=(warbler-sim micro-benchmarks record-forger)
+TEST_PROGRAMS=(warbler-sim micro-benchmarks record-forger reference-data)
 
 # The packages needed to build and run the server. libvips-tools creates thumbnails.
 # shellcheck disable=SC2034
@@ -21,7 +21,7 @@ BUILD_PACKAGES=(git g++ librocksdb-dev libargon2-dev libssl-dev liblz4-dev zlib1
 # shellcheck disable=SC2034
 CHECK_PACKAGES=(python3 shellcheck curl openssl)
 
-# The given Debian packages that are not installed.
+# Prints the given Debian packages that are not installed.
 missing_packages() {
     local name
     for name in "$@"; do
@@ -93,25 +93,25 @@ swift_build() (
         [ "$SECONDS" -ge "$next" ] || continue
         next=$((SECONDS + 30))
         step=$(tr '\r' '\n' <"$log" | grep -oE '^\[[0-9]+/[0-9]+\]' | tail -n 1 | tr -d '[]')
-        printf '  building: %s after %s\n' "${step:-fetching packages}" "$(span $((SECONDS - began)))"
+        printf '  building: %s after %s\n' "${step:-fetching packages}" "$(format_duration $((SECONDS - began)))"
     done
     if ! wait "$build"; then
         grep -E -A 4 '(error|warning):' "$log" | grep -v '^--$' | head -n 120
         printf 'The build failed. Its complete output is in %s.\n' "$log"
         return 1
     fi
-    printf '  built in %s\n' "$(span $((SECONDS - began)))"
+    printf '  built in %s\n' "$(format_duration $((SECONDS - began)))"
 )
 
-# Swift's version as `6 3`; nothing when there is no Swift.
+# Prints Swift's major and minor version, such as `6 3`, or nothing if Swift is not installed.
 swift_version() {
     command -v swift >/dev/null || return 0
     swift --version 2>/dev/null |
         sed -n 's/.*Swift version \([0-9]*\)\.\([0-9]*\).*/\1 \2/p' | head -n 1
 }
 
-# 754 → 12m34s
-span() {
+# Formats a number of seconds. For example, 754 becomes 12m34s.
+format_duration() {
     if [ "$1" -ge 60 ]; then
         printf '%dm%02ds' "$(($1 / 60))" "$(($1 % 60))"
     else

@@ -31,17 +31,33 @@ stage() {
     return "$status"
 }
 
+# Checks the Swift formatting and the shell scripts. If a single test target is selected, it checks
+# only the files that differ from HEAD or are untracked.
 lint_stages() {
-    local scripts
-    stage format swift format lint --strict --parallel --recursive --configuration .swift-format \
-        Package.swift Sources Tests
+    local sources=(Package.swift Sources Tests) scripts changed
     mapfile -t scripts < <(grep -rlE '^#!.*\b(ba)?sh\b' Deploy Tests .ci | sort)
+    if [ -n "${WARBLER_TEST_TARGET-}" ] && changed=$(changed_files); then
+        mapfile -t sources < <(grep -E '^(Package|(Sources|Tests)/.*)\.swift$' <<<"$changed")
+        # A change to a sourced file can affect any script.
+        grep -q '^Deploy/.*\.sh$' <<<"$changed" ||
+            mapfile -t scripts < <(printf '%s\n' "${scripts[@]}" | grep -xF -- "$changed")
+    fi
+    [ "${#sources[@]}" -eq 0 ] ||
+        stage format swift format lint --strict --parallel --recursive --configuration .swift-format \
+            "${sources[@]}"
+    [ "${#scripts[@]}" -gt 0 ] || return 0
     if command -v shellcheck >/dev/null; then
         stage scripts shellcheck -x "${scripts[@]}"
     else
         stage scripts Tests/report --skip shellcheck "$RESULTS/scripts.xml" \
             'shellcheck is not installed. Install the Debian package shellcheck.'
     fi
+}
+
+# Prints the modified and untracked files. Fails outside a git checkout.
+changed_files() {
+    git diff --name-only --relative --diff-filter=d HEAD -- 2>/dev/null &&
+        git ls-files --others --exclude-standard
 }
 
 # test_stage NAME COMMAND…: a stage whose command must write $RESULTS/NAME.xml.
@@ -63,7 +79,7 @@ run_swift_tests() {
         --xunit-output "$xml" "${@:3}" 2>&1 | tee "$log" | sed -unE '/^(✘|↳|✔ Test run)/p'
     status=${PIPESTATUS[0]}
     if [ "$status" -gt 1 ]; then
-        printf 'The test program ended with status %d. Its output is in %s.\n' "$status" "$log"
+        printf 'The test program exited with status %d. Its output is in %s.\n' "$status" "$log"
         { grep -aE -A 25 'Fatal error|Program crashed| crashed:$' "$log" || tail -n 20 "$log"; } |
             head -n 80
     fi

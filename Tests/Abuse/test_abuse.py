@@ -62,7 +62,7 @@ def nodes(world):
     yield nodes
     if world.cluster.running() != nodes:
         world.cluster.has_service_manager = True
-        world.cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+        world.cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
 
 
 def settle(baseline):

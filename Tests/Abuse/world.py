@@ -92,7 +92,7 @@ class World:
             node.settings.update(SETTINGS)
             node.write_config()
         self._together(lambda n: nodes[n].start(), 3)
-        self.cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+        self.cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
 
     def path(self, room, rest):
         return f"/rooms/{quote(room)}/{rest}"

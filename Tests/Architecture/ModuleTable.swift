@@ -1,10 +1,10 @@
 import Testing
 
-/// What each module imports, and what kind it is. It says the same as `Package.swift` and the
-/// sources; amend all three, and the table of `Specs/Explanation/Architecture.md`, together.
+/// The kind and the permitted imports of each module. Update this table together with
+/// `Package.swift` and `Specs/Development/Modules.md`.
 enum ModuleTable {
     enum Kind {
-        /// P and R of the architecture: no clock, no thread, no waiting, no chance, no output.
+        /// Deterministic code that uses no clock, threads, waiting, randomness or output.
         case pure
         /// Threads, files, sockets and clocks live here.
         case effectful
@@ -111,7 +111,8 @@ enum ModuleTable {
                 "Threads",
             ]
         ),
-        Module("Server/Observability", .effectful, ["Logging"]),
+        Module("Server/CBuildInfo", .foreign),
+        Module("Server/Observability", .effectful, ["CBuildInfo", "Logging"]),
         Module("Server/CZlib", .foreign),
         Module("Server/CQRCode", .foreign),
         Module(

@@ -154,7 +154,8 @@ extension Node {
         while let open = partitions.first(where: { closed($0) < clock }) {
             guard time.monotonic() < end else {
                 throw CutFailure(
-                    description: "partition \(open) of this node is behind the others"
+                    description:
+                        "partition \(open) on this node has not caught up with the other partitions"
                 )
             }
             // Pulses say so, five times a second, and ring nobody.

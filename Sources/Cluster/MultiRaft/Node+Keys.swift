@@ -82,8 +82,8 @@ extension Node {
         guard cluster != ring else { return }
         throw KeyError(
             .foreignRing,
-            "the cluster's ring is of cluster \(ring), the log of cluster \(cluster)",
-            remedy: "put CLUSTER-KEYRING back from a backup of this node"
+            "CLUSTER-KEYRING belongs to cluster \(ring), but the log belongs to cluster \(cluster)",
+            remedy: "Restore keys/CLUSTER-KEYRING from a copy of this node's data directory"
         )
     }
 

@@ -51,7 +51,9 @@ extension Node {
         // Or rows that are older than the new log would be taken for its own after a crash.
         if isSucceeding { try stateStore.flush(wait: true) }
         if foldedAnew > 0 {
-            progress("folding \(foldedAnew) partitions anew: their rows have another layout")
+            progress(
+                "replaying \(foldedAnew) partitions because the state store format has changed"
+            )
         }
         return spaces
     }

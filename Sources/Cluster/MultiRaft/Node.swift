@@ -379,7 +379,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         expect(stored.awaited)
         if !peers.isEmpty, !stored.findings.isEmpty {
             progress(
-                "damaged records of \(stored.findings.count) partitions are asked of other nodes"
+                "repairing corrupt log entries in \(stored.findings.count) partitions from other nodes"
             )
         }
         for (done, partition) in all.enumerated() {
@@ -401,9 +401,8 @@ package final class Node<Store: KeyValueStore>: Sendable {
         guard keys.signer != nil else {
             throw KeyError(
                 .unknownEpoch,
-                "the server's own keys were wrapped under an epoch that the cluster's ring "
-                    + "does not hold",
-                remedy: "restore the newest CLUSTER-KEYRING of this node"
+                "The server's keys are wrapped with a key epoch that is not in the cluster key ring",
+                remedy: "Restore the most recent keys/CLUSTER-KEYRING of this node"
             )
         }
         // The host serves it. Readers may hear a moment later that it is back.

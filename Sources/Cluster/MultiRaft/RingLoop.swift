@@ -225,7 +225,7 @@ package final class RingLoop<Store: KeyValueStore>: Sendable {
         case .trimmed(let index, let isDone):
             work.isAsking = false
             guard isDone else {
-                throw KeyErasureError("the log could not be trimmed up to \(index)")
+                throw KeyErasureError("cannot compact the log up to entry \(index)")
             }
             work.erasure.finished(.trimLog(through: index), try node.keyErasure())
             return .logTrimmed(through: index)

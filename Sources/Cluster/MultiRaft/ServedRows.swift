@@ -18,7 +18,7 @@ package struct ServedRows<Base: KeyValueReader>: KeyValueReader {
         guard !withheld.isEmpty, let space = RowSpace(ofKey: key),
             withheld.contains(space.partition)
         else { return }
-        throw StoreError(.withheld, "partition \(space.partition) is out of service")
+        throw StoreError(.withheld, "partition \(space.partition) is unavailable")
     }
 
     package func get(_ key: [UInt8], in family: ColumnFamily) throws(StoreError) -> [UInt8]? {

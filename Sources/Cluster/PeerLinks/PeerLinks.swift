@@ -46,7 +46,7 @@ package final class PeerLinks: Sendable {
         key: NodeKey,
         settings: LinkSettings = LinkSettings(),
         receive: @escaping @Sendable (PeerMessage, _ from: NodeID, _ isAlone: Bool) -> Void,
-        admit: @escaping Admit = { $2(.turnedAway("No node may join here")) },
+        admit: @escaping Admit = { $2(.turnedAway("This node does not accept join requests")) },
         event: @escaping @Sendable (LinkEvent) -> Void = { _ in }
     ) throws {
         try self.init(
@@ -67,7 +67,7 @@ package final class PeerLinks: Sendable {
         tls: PeerTLS,
         settings: LinkSettings,
         receive: @escaping @Sendable (PeerMessage, _ from: NodeID, _ isAlone: Bool) -> Void,
-        admit: @escaping Admit = { $2(.turnedAway("No node may join here")) },
+        admit: @escaping Admit = { $2(.turnedAway("This node does not accept join requests")) },
         event: @escaping @Sendable (LinkEvent) -> Void
     ) {
         self.node = node

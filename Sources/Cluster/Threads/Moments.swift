@@ -10,10 +10,11 @@ package func utc(milliseconds: UInt64) -> String {
         + "T\(two(parts.tm_hour)):\(two(parts.tm_min)):\(two(parts.tm_sec))Z"
 }
 
-/// Milliseconds since 1970 of what `utc` gives; also without the seconds, the `Z`, or with a space for the `T`. Nil for
-/// anything else.
+/// Parses a UTC time, such as `2026-12-24T17:30:00Z`, `2026-12-24 17:30:00 UTC` or `2026-12-24 17:30`.
+///
+/// - Returns: Milliseconds since the Unix epoch, or nil if `text` is not a valid time.
 package func milliseconds(utc text: String) -> UInt64? {
-    let digits = text.hasSuffix("Z") ? text.dropLast() : text[...]
+    let digits = text.dropLast(text.hasSuffix(" UTC") ? 4 : text.hasSuffix("Z") ? 1 : 0)
     let parts = digits.split(omittingEmptySubsequences: false) { "-T: ".contains($0) }
     let numbers = parts.compactMap { $0.allSatisfy(\.isWholeNumber) ? Int32($0) : nil }
     guard numbers.count == parts.count, (5...6).contains(parts.count) else { return nil }

@@ -68,7 +68,7 @@ package struct AuditLine: Hashable, Sendable {
             line.members([AuditDetail("action", action), AuditDetail("outcome", outcome)])
             line.key("details")
             line.object { $0.members(details.prefix(Self.detailsMax)) }
-            line.key("sealed")
+            line.key("encrypted")
             line.object { parts in
                 for part in sealed {
                     parts.key(part.kind.rawValue)
@@ -85,7 +85,7 @@ package struct AuditLine: Hashable, Sendable {
             root["version"]?.integer == Int64(Self.version),
             let time = root["time"]?.integer.flatMap(UInt64.init(exactly:)),
             let action = root["action"]?.string, let outcome = root["outcome"]?.string,
-            let details = root["details"], let sealed = root["sealed"]
+            let details = root["details"], let sealed = root["encrypted"]
         else { return nil }
         self.init(time: time, action: action, outcome: outcome, details: details.details)
         for member in sealed.members {

@@ -11,11 +11,14 @@ package struct Comparison: Sendable {
 
         package var description: String {
             switch self {
-            case .changed(let line): "line \(line) was changed"
-            case .leftOut(let line): "line \(line) was left out"
-            case .putIn(let line): "line \(line) was put in"
+            case .changed(let line): "entry \(line) was modified"
+            case .leftOut(let line): "entry \(line) was removed"
+            case .putIn(let line): "entry \(line) was inserted"
             case .cutOff(let line):
-                "the end was cut off, from line \(line) on; or the export is older than the witness: verify a new one"
+                """
+                entry \(line) and all later entries are missing; if the export is older than the \
+                witness, verify a new export
+                """
             }
         }
     }

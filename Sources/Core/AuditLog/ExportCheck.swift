@@ -38,7 +38,7 @@ package struct ExportCheck {
         var wrong: String?
         func check(_ files: [Tiles.File]) throws {
             for file in files where try wrong == nil && read(file.path) != file.bytes {
-                wrong = "\(file.path) is not what the lines make"
+                wrong = "\(file.path) does not match the hashes of the entries"
             }
         }
         for first in stride(from: 0, to: checkpoint.size, by: Int(Tiles.width)) {
@@ -50,7 +50,7 @@ package struct ExportCheck {
             }
             let entries = Tiles.entries(of: bundle)
             if entries.count != range.count {
-                wrong = wrong ?? "\(path) has \(entries.count) lines, and not \(range.count)"
+                wrong = wrong ?? "\(path) has \(entries.count) entries instead of \(range.count)"
             }
             for entry in entries {
                 let hash = MerkleTree.hash(ofLeaf: entry)
@@ -66,25 +66,28 @@ package struct ExportCheck {
         if let difference = comparison.difference { verdict.problems.append("\(difference)") }
         for old in kept { judge(old, by: roots[old.size], &verdict) }
         if !key.hasSigned(checkpoint) {
-            verdict.problems.append("the export's checkpoint is not signed by its key")
+            verdict.problems.append("the export's checkpoint is not signed by the export's key")
         }
         if !checkpoint.isOf(tiles.tree) {
-            verdict.problems.append("the lines are not those of the export's own checkpoint")
+            verdict.problems.append("the entries do not match the export's own checkpoint")
         }
         if let wrong { verdict.problems.append(wrong) }
         return verdict
     }
 
     private func judge(_ old: Checkpoint, by root: Digest?, _ verdict: inout Verdict) {
-        let name = "the kept checkpoint of \(old.size) lines"
+        let name = "the saved checkpoint of \(old.size) entries"
         if !key.hasSigned(old) {
             verdict.problems.append("\(name) is not signed by this export's key")
         } else if root == nil {
             verdict.problems.append(
-                "\(name) covers more than there is: lines were taken out, or the export is the older one"
+                """
+                the export is shorter than \(name): entries were removed, or the export is older \
+                than the checkpoint
+                """
             )
         } else if root != old.root {
-            verdict.problems.append("the record is not as it was at \(name)")
+            verdict.problems.append("the export is inconsistent with \(name)")
         } else {
             verdict.proven = max(verdict.proven, old.size)
         }

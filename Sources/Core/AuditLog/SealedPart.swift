@@ -104,7 +104,7 @@ extension AuditLine {
     /// - Parameter openers: nil for who has none.
     package func opened(with openers: [UInt8]?) -> [AuditDetail] {
         sealed.enumerated().flatMap { place, part -> [AuditDetail] in
-            guard let openers else { return [AuditDetail(part.kind.rawValue, "(sealed)")] }
+            guard let openers else { return [AuditDetail(part.kind.rawValue, "(encrypted)")] }
             let opener = openers.dropFirst(place * Cipher.keyCount).prefix(Cipher.keyCount)
             return part.open(with: Array(opener)) ?? [AuditDetail(part.kind.rawValue, Self.erased)]
         } + details

@@ -53,7 +53,7 @@ extension ByteReader {
     mutating func roomVersion() throws(DecodeError) -> RoomVersion {
         let name = try string()
         guard let version = RoomVersion(rawValue: name) else {
-            throw .invalid("no room version is called so")
+            throw .invalid("unknown room version")
         }
         return version
     }

@@ -25,7 +25,7 @@ package enum StorageSpace: Int, Sendable {
 extension MatrixError {
     package static let storageFull = MatrixError(
         .unknown,
-        "The server's disk is nearly full: nothing new is stored until there is space",
+        "The server is low on disk space and cannot store new data. Contact your server administrator.",
         status: 503
     )
 }

@@ -12,10 +12,10 @@ package enum DecodeError: Error, Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .truncated(let needed, let left): "truncated: needs \(needed) bytes, \(left) left"
-        case .badVarint: "a number is too long"
-        case .badUTF8: "text is not UTF-8"
-        case .badBool(let value): "\(value) is neither true nor false"
-        case .trailingBytes(let count): "\(count) bytes after the end"
+        case .badVarint: "varint is too long"
+        case .badUTF8: "text is not valid UTF-8"
+        case .badBool(let value): "invalid Boolean value \(value)"
+        case .trailingBytes(let count): "\(count) unexpected trailing bytes"
         case .unknownKind(let kind): "unknown kind \(kind)"
         case .unknownVersion(let version): "unknown version \(version)"
         case .invalid(let why): why
@@ -77,7 +77,9 @@ package struct ByteReader: Sendable {
     /// A varint that counts things still to come: never more than `limit`.
     package mutating func count(limit: Int) throws(DecodeError) -> Int {
         let value = try varint()
-        guard value <= UInt64(limit) else { throw .invalid("a count of \(value) is over \(limit)") }
+        guard value <= UInt64(limit) else {
+            throw .invalid("count \(value) exceeds the limit of \(limit)")
+        }
         return Int(value)
     }
 

@@ -94,12 +94,12 @@ struct RaftCore {
         let committed = max(stored.commit, applied, floor)
         guard committed <= log.lastIndex else {
             throw .inconsistentState(
-                "committed up to \(committed) but the log ends at \(log.lastIndex)"
+                "the commit index is \(committed) but the log ends at \(log.lastIndex)"
             )
         }
         guard case .term = log.source.term(at: log.lastIndex) else {
             // Without it no vote could be judged.
-            throw .inconsistentState("the term of the last entry is not known")
+            throw .inconsistentState("the term of the last log entry is unknown")
         }
         guard stored.isEmpty || log.lastTerm <= stored.term else {
             throw .inconsistentState(

@@ -72,7 +72,7 @@ extension Message {
         for _ in 0..<count {
             let entry = try Entry(from: &reader)
             if self.kind != .propose, let last = entries.last, !entry.follows(last) {
-                throw .invalid("entries are out of order")
+                throw .invalid("log entries are out of order")
             }
             entries.append(entry)
         }

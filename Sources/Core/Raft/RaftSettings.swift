@@ -76,26 +76,30 @@ package struct RaftSettings: Sendable {
     }
 
     func validate() throws(RaftError) {
-        guard id != .none else { throw .invalidSettings("a replica needs an ID") }
+        guard id != .none else { throw .invalidSettings("the replica ID must be set") }
         guard heartbeatTicks > 0, electionTicks > heartbeatTicks else {
-            throw .invalidSettings("0 < heartbeatTicks < electionTicks does not hold")
+            throw .invalidSettings(
+                "heartbeatTicks must be greater than 0 and less than electionTicks"
+            )
         }
         guard maxInflightMessages > 0, maxInflightBytes >= 0 else {
-            throw .invalidSettings("the inflight limits leave no room for a message")
+            throw .invalidSettings("the in-flight limits must allow at least one message")
         }
         guard maxInflightBytes == 0 || maxInflightBytes >= maxMessageBytes else {
-            throw .invalidSettings("maxInflightBytes is below maxMessageBytes")
+            throw .invalidSettings("maxInflightBytes must be at least maxMessageBytes")
         }
         guard maxMessageBytes > 0, maxUncommittedBytes > 0, maxApplyingBytes > 0 else {
-            throw .invalidSettings("a size limit is not above zero")
+            throw .invalidSettings("size limits must be greater than 0")
         }
         guard maxPendingReads > 0, campaignDelayTicks >= 0, voteGraceTicks >= 0,
             vouchTicks >= 0
         else {
-            throw .invalidSettings("a delay is below zero, or no read may wait")
+            throw .invalidSettings(
+                "delays must not be negative, and the limit on pending reads must be greater than 0"
+            )
         }
         guard readMode == .readIndex || checkQuorum else {
-            throw .invalidSettings("lease reads need checkQuorum")
+            throw .invalidSettings("lease reads require checkQuorum")
         }
     }
 }

@@ -68,9 +68,9 @@ extension EventFilter {
     /// - Parameter view: an object; nil means no wishes.
     package init(parsing view: JSONView?) throws(MatrixError) {
         guard let view else { return }
-        guard view.isObject else { throw .badJSON("A filter must be an object") }
+        guard view.isObject else { throw .badJSON("A filter must be a JSON object") }
         if let limit = try view.integer("limit") {
-            guard limit >= 0 else { throw .badJSON("limit must be a number from 0") }
+            guard limit >= 0 else { throw .badJSON("limit must be a non-negative integer") }
             self.limit = Int(min(limit, Int64(Self.limitMax)))
         }
         types = try view.typeList("types")
@@ -107,7 +107,7 @@ extension MatrixError {
         _ isValid: (String) -> Bool
     ) throws(MatrixError) {
         guard (wanted ?? []).allSatisfy(isValid), unwanted.allSatisfy(isValid) else {
-            throw .invalidParam("The filter names something that is no user ID, or no room ID")
+            throw .invalidParam("The filter contains an invalid user ID or room ID")
         }
     }
 }
@@ -118,14 +118,16 @@ extension JSONView {
         guard let texts = try texts(name) else { return nil }
         guard texts.count <= EventFilter.entriesMax,
             texts.allSatisfy({ $0.utf8.count <= EventFilter.textBytesMax })
-        else { throw .badJSON("\(name) holds too much") }
+        else { throw .badJSON("\(name) has too many entries or an entry that is too long") }
         return texts
     }
 
     fileprivate func typeList(_ name: StaticString) throws(MatrixError) -> TypeList? {
         guard let list = try wishes(name).map(TypeList.init) else { return nil }
         guard list.patternCount <= EventFilter.patternsMax else {
-            throw .badJSON("\(name) holds more than \(EventFilter.patternsMax) patterns")
+            throw .badJSON(
+                "\(name) may contain at most \(EventFilter.patternsMax) wildcard patterns"
+            )
         }
         return list
     }

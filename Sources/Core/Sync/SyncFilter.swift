@@ -33,7 +33,7 @@ package struct SyncFilter: Hashable, Sendable {
 
     /// A filter as stored or given in the query.
     package init(parsing view: JSONView) throws(MatrixError) {
-        guard view.isObject else { throw .badJSON("A filter must be an object") }
+        guard view.isObject else { throw .badJSON("A filter must be a JSON object") }
         _ = try view.wishes("event_fields")
         switch try view.text("event_format") {
         case nil, "client": break

@@ -37,12 +37,12 @@ package struct AdminClient: Sendable {
             } catch {
                 throw .interrupted(error.description)
             }
-            guard let line else { throw .interrupted("the daemon closed the connection") }
+            guard let line else { throw .interrupted("the node closed the connection") }
             switch try? AdminReply(line: line) {
             case .progress(let value): progress(value)
             case .result(let value): return value
             case .failure(let failure): throw .refused(failure)
-            case nil: throw .interrupted("the daemon's answer is not understood")
+            case nil: throw .interrupted("the node sent a malformed response")
             }
         }
     }

@@ -64,7 +64,7 @@ package enum AdminReply: Sendable, Equatable {
             self = .failure(
                 AdminFailure(
                     code: value["code"]?.string ?? "E-ADMIN-UNKNOWN",
-                    message: value["error"]?.string ?? "the daemon gave no reason"
+                    message: value["error"]?.string ?? "The node did not report a reason."
                 )
             )
         } else {
@@ -85,7 +85,11 @@ package struct AdminFailure: Error, Sendable, Equatable, CustomStringConvertible
     package var description: String { "\(code): \(message)" }
 
     package static func unknownCommand(_ command: String) -> AdminFailure {
-        AdminFailure(code: "E-ADMIN-COMMAND", message: "this node knows no command \(command)")
+        AdminFailure(
+            code: "E-ADMIN-COMMAND",
+            message:
+                "This node does not support the command \(command). Check that `warbler` and the node have the same version."
+        )
     }
     package static func badArgument(_ message: String) -> AdminFailure {
         AdminFailure(code: "E-ADMIN-ARGUMENT", message: message)
@@ -96,7 +100,7 @@ extension AdminRequest {
     /// The named argument, or a failure that says which one is missing.
     package func text(_ name: String) throws(AdminFailure) -> String {
         guard let text = arguments[name]?.string, !text.isEmpty else {
-            throw .badArgument("`\(name)` is missing")
+            throw .badArgument("The required argument `\(name)` is missing.")
         }
         return text
     }

@@ -83,8 +83,8 @@ package final class AdminSocketServer: Sendable {
             try? connection.send(
                 AdminReply.failure(
                     AdminFailure(
-                        code: "E-ADMIN-PEER",
-                        message: "only the user that runs the server, and root, may do this"
+                        code: "E-ADMIN-PERMISSION",
+                        message: "Only root and the user that runs the node can use this socket."
                     )
                 ).line
             )
@@ -109,7 +109,7 @@ package final class AdminSocketServer: Sendable {
         do throws(AdminParseError) {
             request = try AdminRequest(line: line)
         } catch {
-            return .failure(.badArgument("the request is not understood: \(error)"))
+            return .failure(.badArgument("Malformed request: \(error)"))
         }
         request.caller = caller
         do throws(AdminFailure) {
@@ -143,5 +143,5 @@ private func runThread(_ body: @escaping @Sendable () -> Void) {
         argument
     )
     pthread_attr_destroy(&attributes)
-    precondition(result == 0, "a thread for the administration socket could not be made")
+    precondition(result == 0, "a thread for the admin socket could not be made")
 }

@@ -31,7 +31,7 @@ private struct AdminParser {
     mutating func document() throws(AdminParseError) -> AdminValue {
         let value = try self.value(depth: 0)
         skipSpace()
-        guard position == text.count else { throw problem("there is more after the value") }
+        guard position == text.count else { throw problem("unexpected data after the JSON value") }
         return value
     }
 
@@ -54,7 +54,7 @@ private struct AdminParser {
     }
 
     private mutating func value(depth: Int) throws(AdminParseError) -> AdminValue {
-        guard depth < 64 else { throw problem("too many levels") }
+        guard depth < 64 else { throw problem("nesting is too deep") }
         skipSpace()
         switch next {
         case UInt8(ascii: "{"): return try object(depth: depth)
@@ -65,7 +65,7 @@ private struct AdminParser {
         case UInt8(ascii: "n"): return try word("null", .null)
         case UInt8(ascii: "-"): return try number()
         case let digit? where (0x30...0x39).contains(digit): return try number()
-        default: throw problem("a value is missing")
+        default: throw problem("expected a value")
         }
     }
 
@@ -74,7 +74,7 @@ private struct AdminParser {
         _ value: AdminValue
     ) throws(AdminParseError) -> AdminValue {
         for offset in 0..<word.utf8CodeUnitCount where !take(word.utf8Start[offset]) {
-            throw problem("a value is misspelt")
+            throw problem("invalid literal")
         }
         return value
     }
@@ -86,14 +86,14 @@ private struct AdminParser {
         if take(UInt8(ascii: "}")) { return .object(members) }
         repeat {
             skipSpace()
-            guard next == UInt8(ascii: "\"") else { throw problem("a member's name is missing") }
+            guard next == UInt8(ascii: "\"") else { throw problem("expected a field name") }
             let name = try string()
             skipSpace()
-            guard take(UInt8(ascii: ":")) else { throw problem("a colon is missing") }
+            guard take(UInt8(ascii: ":")) else { throw problem("expected a colon") }
             members.append(AdminValue.Member(name, try value(depth: depth + 1)))
             skipSpace()
         } while take(UInt8(ascii: ","))
-        guard take(UInt8(ascii: "}")) else { throw problem("an object does not end") }
+        guard take(UInt8(ascii: "}")) else { throw problem("unterminated object") }
         return .object(members)
     }
 
@@ -106,7 +106,7 @@ private struct AdminParser {
             items.append(try value(depth: depth + 1))
             skipSpace()
         } while take(UInt8(ascii: ","))
-        guard take(UInt8(ascii: "]")) else { throw problem("a list does not end") }
+        guard take(UInt8(ascii: "]")) else { throw problem("unterminated array") }
         return .array(items)
     }
 
@@ -123,7 +123,7 @@ private struct AdminParser {
         let digits = String(decoding: text[start..<position], as: UTF8.self)
         if let integer = Int64(digits) { return .integer(integer) }
         guard let number = Double(digits), number.isFinite else {
-            throw problem("a number is malformed")
+            throw problem("invalid number")
         }
         return .number(number)
     }
@@ -131,7 +131,7 @@ private struct AdminParser {
     private mutating func skipDigits() throws(AdminParseError) {
         let start = position
         while let byte = next, (0x30...0x39).contains(byte) { position += 1 }
-        guard position > start else { throw problem("a number is malformed") }
+        guard position > start else { throw problem("invalid number") }
     }
 
     private mutating func string() throws(AdminParseError) -> String {
@@ -142,22 +142,22 @@ private struct AdminParser {
             switch byte {
             case UInt8(ascii: "\""):
                 guard let string = String(validating: bytes, as: UTF8.self) else {
-                    throw problem("a text is not UTF-8")
+                    throw problem("invalid UTF-8 in a string")
                 }
                 guard isReply || !CombiningMarks.exceedLimit(in: bytes[...]) else {
                     throw problem("a string contains \(CombiningMarks.violation)")
                 }
                 return string
             case UInt8(ascii: "\\"): try escape(into: &bytes)
-            case 0..<0x20: throw problem("a text holds a control character")
+            case 0..<0x20: throw problem("unescaped control character in a string")
             default: bytes.append(byte)
             }
         }
-        throw problem("a text does not end")
+        throw problem("unterminated string")
     }
 
     private mutating func escape(into bytes: inout [UInt8]) throws(AdminParseError) {
-        guard let byte = next else { throw problem("a text does not end") }
+        guard let byte = next else { throw problem("unterminated string") }
         position += 1
         switch byte {
         case UInt8(ascii: "\""), UInt8(ascii: "\\"), UInt8(ascii: "/"): bytes.append(byte)
@@ -173,13 +173,13 @@ private struct AdminParser {
             {
                 let low = try fourHexDigits()
                 guard (0xDC00..<0xE000).contains(low) else {
-                    throw problem("half a surrogate pair")
+                    throw problem("unpaired surrogate")
                 }
                 code = 0x10000 + (code - 0xD800) << 10 + (low - 0xDC00)
             }
-            guard let scalar = Unicode.Scalar(code) else { throw problem("half a surrogate pair") }
+            guard let scalar = Unicode.Scalar(code) else { throw problem("unpaired surrogate") }
             bytes += Array(String(Character(scalar)).utf8)
-        default: throw problem("an unknown escape")
+        default: throw problem("invalid escape sequence")
         }
     }
 
@@ -190,7 +190,7 @@ private struct AdminParser {
                 String(decoding: text[position..<position + 4], as: UTF8.self),
                 radix: 16
             )
-        else { throw problem("an unknown escape") }
+        else { throw problem("invalid escape sequence") }
         position += 4
         return code
     }

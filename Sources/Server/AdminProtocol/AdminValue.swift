@@ -1,4 +1,4 @@
-/// JSON as the administration socket carries it: small documents, read once and shown to a person.
+/// JSON as the admin socket carries it: small documents, read once and shown to a person.
 /// Members keep the order in which the daemon wrote them, because that is the order of the columns.
 package enum AdminValue: Sendable, Equatable {
     case null

@@ -21,7 +21,7 @@ package final class UnixSocket: Sendable {
     package static func connect(to path: String) throws(SocketError) -> UnixSocket {
         let socket = try make()
         let result = try withAddress(path) { Glibc.connect(socket.descriptor, $0, $1) }
-        guard result == 0 else { throw .last("connecting to \(path)") }
+        guard result == 0 else { throw .last("cannot connect to \(path)") }
         return socket
     }
 
@@ -29,7 +29,7 @@ package final class UnixSocket: Sendable {
     /// on, left by a killed process, is replaced.
     package static func listen(at path: String) throws(SocketError) -> UnixSocket {
         if (try? connect(to: path)) != nil {
-            throw SocketError(number: EADDRINUSE, action: "listening on \(path)")
+            throw SocketError(number: EADDRINUSE, action: "cannot listen on \(path)")
         }
         unlink(path)
         let socket = try make()
@@ -37,8 +37,10 @@ package final class UnixSocket: Sendable {
         let mask = umask(0o177)
         defer { umask(mask) }
         let bound = try withAddress(path) { Glibc.bind(socket.descriptor, $0, $1) }
-        guard bound == 0 else { throw .last("binding \(path)") }
-        guard Glibc.listen(socket.descriptor, 16) == 0 else { throw .last("listening on \(path)") }
+        guard bound == 0 else { throw .last("cannot bind \(path)") }
+        guard Glibc.listen(socket.descriptor, 16) == 0 else {
+            throw .last("cannot listen on \(path)")
+        }
         return socket
     }
 
@@ -70,7 +72,7 @@ package final class UnixSocket: Sendable {
                 Glibc.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
             }
             if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw .last("writing to the socket") }
+            guard count > 0 else { throw .last("cannot write to the socket") }
             sent += count
         }
     }
@@ -80,7 +82,7 @@ package final class UnixSocket: Sendable {
     private static func make() throws(SocketError) -> UnixSocket {
         let type = Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue)
         let descriptor = socket(AF_UNIX, type, 0)
-        guard descriptor >= 0 else { throw .last("making a socket") }
+        guard descriptor >= 0 else { throw .last("cannot create a socket") }
         return UnixSocket(adopting: descriptor)
     }
 
@@ -92,7 +94,7 @@ package final class UnixSocket: Sendable {
         address.sun_family = sa_family_t(AF_UNIX)
         let bytes = Array(path.utf8) + [0]
         guard bytes.count <= MemoryLayout.size(ofValue: address.sun_path) else {
-            throw SocketError(number: ENAMETOOLONG, action: "using \(path) as a socket")
+            throw SocketError(number: ENAMETOOLONG, action: "cannot use \(path) as a socket")
         }
         withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: bytes) }
         return withUnsafePointer(to: &address) {
@@ -125,12 +127,12 @@ package struct LineReader {
             }
             searched = buffer.count
             guard buffer.count <= lineBytesMax else {
-                throw SocketError(number: EMSGSIZE, action: "reading a line")
+                throw SocketError(number: EMSGSIZE, action: "cannot read the message")
             }
             var chunk = [UInt8](repeating: 0, count: 64 << 10)
             let count = recv(socket.descriptor, &chunk, chunk.count, 0)
             if count < 0, errno == EINTR { continue }
-            guard count >= 0 else { throw .last("reading from the socket") }
+            guard count >= 0 else { throw .last("cannot read from the socket") }
             if count == 0 { return nil }
             buffer += chunk[..<count]
         }

@@ -6,7 +6,7 @@ import KeyFiles
 
 /// The record as files that others' programs read as well (`Specs/Reference/Formats/Audit.md`).
 package struct ExportFolder: Sendable {
-    private static let openersFolder = "openers"
+    private static let openersFolder = "entry-keys"
     /// A bundle of the longest lines.
     private static let fileBytesMax = 17 << 20
 
@@ -19,7 +19,10 @@ package struct ExportFolder: Sendable {
             let key = CheckpointKey(try text(of: path + "/key"))
         else {
             throw AdminFailure.badArgument(
-                "\(path) is no whole export: `warbler audit export FOLDER` makes one"
+                """
+                \(path) is not a complete audit log export. Create one with `warbler audit export \
+                DIRECTORY`.
+                """
             )
         }
         self.path = path
@@ -34,7 +37,9 @@ package struct ExportFolder: Sendable {
         progress: (_ lines: UInt64, _ all: UInt64) -> Void
     ) throws {
         guard try fileNames(in: path).isEmpty else {
-            throw AdminFailure.badArgument("\(path) is not empty: name a new folder")
+            throw AdminFailure.badArgument(
+                "\(path) is not empty. Specify a new or empty directory."
+            )
         }
         var page = try fetch(0, true)
         self.path = path
@@ -64,7 +69,10 @@ package struct ExportFolder: Sendable {
         try write(("checkpoint", Array(checkpoint.note.utf8)))
         guard checkpoint.isOf(tiles.tree) else {
             throw AdminFailure.bent(
-                "the server's lines are not those of its checkpoint: keep \(path)"
+                """
+                The server's audit entries do not match its signed checkpoint. Keep \(path) as \
+                evidence.
+                """
             )
         }
     }
@@ -93,7 +101,9 @@ package struct ExportFolder: Sendable {
         }
         let (leaves, openers) = (try entries(Tiles.bundleFolder), try entries(Self.openersFolder))
         guard leaves.count == tile.count else {
-            throw AdminFailure.bent("the export is not whole: `warbler audit verify` says more")
+            throw AdminFailure.bent(
+                "The export is incomplete. Run `warbler audit verify` for details."
+            )
         }
         return range.map { index in
             let place = Int(index - tile.lowerBound)

@@ -23,7 +23,7 @@ package struct RecordPage: Sendable {
         [
             "key": .string(key.description), "checkpoint": .string(checkpoint.note),
             "items": .string(Base64.encode(Tiles.bundle(items))),
-            "openers": .string(Base64.encode(Tiles.bundle(openers))),
+            "entry_keys": .string(Base64.encode(Tiles.bundle(openers))),
         ]
     }
 
@@ -35,15 +35,15 @@ package struct RecordPage: Sendable {
         guard let key = CheckpointKey(value["key"]?.string ?? ""),
             let checkpoint = Checkpoint(note: value["checkpoint"]?.string ?? ""),
             key.hasSigned(checkpoint)
-        else { throw .bent("the server sent no checkpoint that its key has signed") }
+        else { throw .bent("The server did not send a validly signed audit log checkpoint.") }
         self.init(checkpoint, by: key)
         items = list("items")
-        openers = list("openers")
+        openers = list("entry_keys")
     }
 }
 
 extension AdminFailure {
     package static func bent(_ why: String) -> AdminFailure {
-        AdminFailure(code: "E-AUDIT-BENT", message: why)
+        AdminFailure(code: "E-AUDIT-INCONSISTENT", message: why)
     }
 }

@@ -45,18 +45,28 @@ package struct LineSearch: Sendable {
         func moment(_ name: String) throws(AdminFailure) -> UInt64? {
             guard let text = arguments[name]?.string else { return nil }
             guard let found = milliseconds(utc: text) ?? milliseconds(utc: text + " 00:00") else {
-                throw .badArgument("--\(name) takes a moment in UTC, such as 2026-12-24 17:30")
+                throw .badArgument(
+                    """
+                    Invalid --\(name). Use a UTC date or time, such as 2026-12-24 or '2026-12-24 \
+                    17:30'.
+                    """
+                )
             }
             return found
         }
         let wanted = arguments["count"]?.integer ?? 50
         guard (1...Self.countMax).contains(wanted) else {
-            throw .badArgument("--count is 1 to \(Self.countMax): --before goes further back")
+            throw .badArgument(
+                """
+                --count must be between 1 and \(Self.countMax). Use --before to see older \
+                entries.
+                """
+            )
         }
         count = Int(wanted)
         before = arguments["before"]?.integer.map { UInt64(max($0, 1)) }
         action = arguments["action"]?.string
-        who = arguments["who"]?.string
+        who = arguments["user"]?.string
         let since = try moment("since") ?? 0
         times = since..<max(since, try moment("until") ?? .max)
     }
@@ -76,8 +86,8 @@ package struct LineSearch: Sendable {
             end = found.count == count ? found[count - 1].number - 1 : range.lowerBound
         }
         return [
-            "lines": .array(found.reversed().map(\.value)),
-            "more_before": end > 0 ? .integer(Int64(end + 1)) : .null,
+            "entries": .array(found.reversed().map(\.value)),
+            "next_before": end > 0 ? .integer(Int64(end + 1)) : .null,
         ]
     }
 
@@ -98,7 +108,11 @@ package struct LineSearch: Sendable {
     ) throws -> AdminValue {
         guard number > 0, number <= size,
             let line = try read(UInt64(number - 1)..<UInt64(number)).first
-        else { throw AdminFailure.badArgument("the record has the lines 1 to \(size)") }
+        else {
+            throw AdminFailure.badArgument(
+                "Audit entry \(number) does not exist. The entries are numbered 1 to \(size)."
+            )
+        }
         return line.value
     }
 }

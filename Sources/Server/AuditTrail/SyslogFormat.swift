@@ -18,7 +18,7 @@ package struct SyslogFormat: Sendable {
             shown.value,
             as: line.action,
             at: line.time,
-            isWarning: line.outcome == "failed" || line.outcome == "refused",
+            isWarning: line.outcome == "failed" || line.outcome == "denied",
             data: "[meta sequenceId=\"\(sequence)\"]"
         )
     }

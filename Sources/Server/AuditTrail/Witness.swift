@@ -25,11 +25,16 @@ package struct Witness: Sendable {
     }
 
     private var damaged: AdminFailure {
-        .badArgument("the witness in \(folder) is damaged: move that folder away to begin anew")
+        .badArgument(
+            """
+            The witness data in \(folder) is corrupt. Rename that directory to start a new \
+            witness.
+            """
+        )
     }
 
     /// Goes on to the server's newest checkpoint. One that does not follow from the last is thrown, and kept beside
-    /// it as `rival`: the two signatures are the proof.
+    /// it as `conflicting-checkpoint`: the two signatures are the proof.
     package func follow(_ fetch: RecordPage.Fetch) throws {
         try makeFolder(folder)
         let file = open(hashesFile, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
@@ -51,9 +56,12 @@ package struct Witness: Sendable {
             if tree.size < next.size { page = try fetch(tree.size, false) }
         }
         guard next.isOf(tree), known.map(key.hasSigned) ?? true else {
-            try replaceFile(Array(next.note.utf8), at: folder + "/rival")
+            try replaceFile(Array(next.note.utf8), at: folder + "/conflicting-checkpoint")
             throw AdminFailure.bent(
-                "the server's record of \(next.size) lines does not grow from the \(before) that were seen here"
+                """
+                The server's audit log (\(next.size) entries) is inconsistent with the \(before) \
+                entries that this machine saw earlier.
+                """
             )
         }
         try check(fsync(file) == 0)
@@ -66,7 +74,7 @@ package struct Witness: Sendable {
     private func check(_ isDone: Bool) throws {
         guard !isDone else { return }
         let why = String(cString: strerror(errno))
-        throw AdminFailure(code: "E-DISK-IO", message: "\(hashesFile): \(why)")
+        throw AdminFailure(code: "E-DISK-IO", message: "Cannot write \(hashesFile): \(why).")
     }
 
     private func tree(of checkpoint: Checkpoint) throws -> MerkleTree {

@@ -50,7 +50,7 @@ package struct BackupManifest: Hashable, Sendable {
             first = try reader.varint()
             last = try reader.varint()
             guard first > 0, last < .max, last + 1 >= first else {
-                throw .invalid("objects \(first) to \(last)")
+                throw .invalid("object range \(first) to \(last)")
             }
             digest = Digest(try reader.raw(Digest.count))
             for _ in 0..<(try reader.count(limit: reader.remaining)) {
@@ -292,13 +292,16 @@ package struct BackupManifest: Hashable, Sendable {
         let body = Array(bytes.dropLast(BackupSigner.signatureCount))
         let signature = Array(bytes.suffix(BackupSigner.signatureCount))
         guard body.starts(with: Self.magic) else {
-            throw ArchiveError.foreign("it is no manifest of a backup")
+            throw ArchiveError.foreign("the file is not a backup manifest")
         }
         if let signer, !signer.isSignature(signature, of: body) {
-            throw ArchiveError.foreign("the manifest is damaged, or of another cluster")
+            throw ArchiveError.foreign(
+                "the signature of the manifest is invalid: the manifest is corrupt or "
+                    + "belongs to another cluster"
+            )
         }
         do throws(DecodeError) { try self.init(body) } catch {
-            throw ArchiveError.damaged("the manifest cannot be read: \(error)")
+            throw ArchiveError.damaged("cannot decode the manifest: \(error)")
         }
     }
 

@@ -54,7 +54,7 @@ package struct BackupReader: RestoreSource {
     ) throws {
         let found = try target.newestManifest(signedBy: opener.signer, isStrict: moment == nil)
         guard let last = found else {
-            throw ArchiveError.foreign("nothing was shipped there")
+            throw ArchiveError.foreign("the target contains no backup")
         }
         var newest = last
         if let branch = last.branches.first(where: {
@@ -66,13 +66,16 @@ package struct BackupReader: RestoreSource {
                 isStrict: true
             )
             guard let earlier else {
-                throw ArchiveError.foreign("what was there before the restore is gone")
+                throw ArchiveError.foreign(
+                    "the backup no longer contains the history from before the earlier "
+                        + "restore"
+                )
             }
             newest = earlier
             later = last.objects(behind: branch)
         }
         guard newest.state.clock > .zero else {
-            throw ArchiveError.damaged("the first backup was not finished")
+            throw ArchiveError.damaged("the first backup to this target did not complete")
         }
         if case .recovery(let key) = opener.key,
             try key.recipient.fingerprint != newest.recipient
@@ -114,7 +117,7 @@ package struct BackupReader: RestoreSource {
             found.add(digest, term: term)
         }
         guard found == chain else {
-            throw ArchiveError.damaged("the objects in keys are not those that were shipped")
+            throw ArchiveError.damaged("the objects in keys/ do not match the backup manifest")
         }
     }
 
@@ -123,7 +126,8 @@ package struct BackupReader: RestoreSource {
         let old = last.replacedKeys.filter { $0.at > moment && $0.chain.count > 0 }
         guard !old.isEmpty else {
             throw ArchiveError.foreign(
-                "no keys were destroyed since then, or they are gone: they are kept for a week"
+                "the backup contains no keys that were destroyed after the time given "
+                    + "to --restore-keys-as-of; destroyed keys are retained for 7 days"
             )
         }
         var (found, destroyed) = ([UInt64: SnapshotKey](), self.destroyed)
@@ -138,7 +142,8 @@ package struct BackupReader: RestoreSource {
     }
 
     package var recordTrouble: String? {
-        trouble.map { "the newest lines of the record may be missing: \($0)" } ?? record.trouble
+        trouble.map { "the newest entries of the audit log may be missing: \($0)" }
+            ?? record.trouble
     }
 
     package func laterHistory() throws -> BackupReader? {
@@ -156,7 +161,10 @@ package struct BackupReader: RestoreSource {
             if let item = try nextItem() { return item }
             guard let (kind, chain) = left.first else {
                 guard isLater || order.ends == newest.ends else {
-                    throw ArchiveError.damaged("its objects are not all that was shipped")
+                    throw ArchiveError.damaged(
+                        "the backup does not contain all log entries that its manifest "
+                            + "lists"
+                    )
                 }
                 isLater = true
                 guard !later.isEmpty else { return nil }
@@ -169,7 +177,9 @@ package struct BackupReader: RestoreSource {
                 continue
             }
             guard read == chain else {
-                throw ArchiveError.damaged("the objects in \(kind) are not those that were shipped")
+                throw ArchiveError.damaged(
+                    "the objects in \(kind)/ do not match the backup manifest"
+                )
             }
             left.removeFirst()
             read = .init(from: left.first?.chain.first ?? 1)
@@ -213,7 +223,8 @@ package struct BackupReader: RestoreSource {
             let known = utc(milliseconds: wholeUntil.milliseconds)
             guard let moment, moment <= wholeUntil else {
                 throw ArchiveError.damaged(
-                    "\(why). Everything up to \(known) is there: to have that, name it as the moment"
+                    "\(why). The backup is intact up to \(known). To restore the "
+                        + "intact part, specify an earlier time with --to."
                 )
             }
             (trouble, left, ahead) = (why, [], nil)
@@ -269,7 +280,10 @@ package struct BackupReader: RestoreSource {
             }
             guard let item = take(written) else { continue }
             guard order.take(item) else {
-                throw ArchiveError.damaged("\(name): something in it is out of place")
+                throw ArchiveError.damaged(
+                    "\(name): the object contains keys or log entries that are out of "
+                        + "sequence"
+                )
             }
             if case .records(.audit, let entries) = item { try record.take(entries) }
             return item

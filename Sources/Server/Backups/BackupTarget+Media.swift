@@ -30,7 +30,10 @@ extension BackupTarget {
         try storage.put(Self.name(of: blob)) { path in
             var draft = try FileDraft(path)
             guard try file.digest({ try draft.append($0) }) == blob else {
-                throw BlobError(.damaged, "\(blob) is not what was written")
+                throw BlobError(
+                    .damaged,
+                    "the uploaded file \(blob) is corrupt (checksum mismatch)"
+                )
             }
             try draft.publish()
         }

@@ -53,7 +53,10 @@ package struct BackupTarget: Sendable {
         let read = try storage.read("canary")
         try storage.remove("canary")
         guard read == text else {
-            throw ArchiveError.damaged("it gives back something else than was written")
+            throw ArchiveError.damaged(
+                "the target failed a write test: the data read back differs from the data "
+                    + "written"
+            )
         }
         if let known = try readIdentity() { return known }
         try take(over: id)
@@ -75,8 +78,9 @@ package struct BackupTarget: Sendable {
     package func check(id: [UInt8]) throws {
         guard try readIdentity() == id else {
             throw ArchiveError.foreign(
-                "this is not the place where the backups began: is everything mounted on this node? "
-                    + "Or does a restored server go on there?"
+                "the backup-id file of the target is missing or has changed; check "
+                    + "that the target is mounted on this node and that a restored server "
+                    + "has not taken it over"
             )
         }
     }
@@ -100,7 +104,7 @@ package struct BackupTarget: Sendable {
             let manifest: BackupManifest
             do {
                 guard let bytes = try storage.read("\(Kind.manifests)/\(name)") else {
-                    throw RcloneError(message: "\(name) is listed, and cannot be read")
+                    throw RcloneError(message: "the manifest \(name) is listed but cannot be read")
                 }
                 manifest = try BackupManifest(bytes, signedBy: signer)
                 // A copy under another name is no later one.
@@ -113,7 +117,8 @@ package struct BackupTarget: Sendable {
             guard isStrict, let trouble else { return manifest }
             let moment = utc(milliseconds: manifest.state.clock.milliseconds)
             throw ArchiveError.damaged(
-                "\(trouble). Everything up to \(moment) is there: to have that, name it as the moment"
+                "\(trouble). The backup is intact up to \(moment). To restore the "
+                    + "intact part, specify an earlier time with --to."
             )
         }
         if let trouble { throw trouble }

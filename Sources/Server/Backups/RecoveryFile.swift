@@ -21,9 +21,13 @@ package struct RecoveryFile: Sendable {
 
     package func text(for serverName: String) -> String {
         var text = """
-            # Recovery key of \(serverName).
-            # Whoever has it can read all that was backed up for it, and without it nobody can.
-            # Keep it apart from the backups and from the server, and the next line on paper.
+            # Warbler recovery file for \(serverName).
+            # This file is secret. Anyone who has the recovery key can decrypt the backups and
+            # snapshots of this server. Without the key, they cannot be restored.
+            # Store this file separately from the server and the backups.
+            # Below the key, "signer" is the public key that verifies backups, "target" is a backup
+            # location, and "remote" is an rclone setting, which can include credentials.
+            # The next line is the recovery key. Keep a printed copy of it.
             \(key.words)
 
             """
@@ -56,7 +60,10 @@ package struct RecoveryFile: Sendable {
             return BackupTarget(FolderStorage(target))
         }
         guard let section = remotes[name] ?? Rclone.section(of: name) else {
-            throw ArchiveError.foreign("rclone knows no remote \(name): rclone config")
+            throw ArchiveError.foreign(
+                "the rclone remote \(name) is not configured; create it with `rclone "
+                    + "config`"
+            )
         }
         return BackupTarget(
             RemoteStorage(Rclone(section: section), path: path, spool: try Spool())

@@ -20,7 +20,8 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .foreign(let why): why
-        case .otherKey(let wanted): "it opens with the recovery key \(wanted) only"
+        case .otherKey(let wanted):
+            "the data is encrypted for a different recovery key (fingerprint \(wanted))"
         case .damaged(let why), .unreachable(let why): why
         }
     }
@@ -242,16 +243,17 @@ package struct ArchiveReader: ~Copyable {
         var reader = ByteReader(prefix)
         guard (try? reader.raw(8)).map(Array.init) == ArchiveFormat.magic,
             let version = try? reader.u16(), let fingerprint = try? reader.raw(KeyFingerprint.count)
-        else { throw ArchiveError.foreign("it is no snapshot of a Warbler server") }
+        else { throw ArchiveError.foreign("the file is not a Warbler snapshot or backup object") }
         guard version == ArchiveFormat.version else {
             throw ArchiveError.foreign(
-                "it is of version \(version), this release reads version \(ArchiveFormat.version)"
+                "the file has format version \(version), but this release supports "
+                    + "only version \(ArchiveFormat.version)"
             )
         }
         let encapsulated = try stream.read(ArchiveFormat.encapsulatedCount)
         let count = try stream.read(1)
         let shared = try stream.read(Int(count.first ?? 0))
-        let damage = ArchiveError.damaged("its beginning is damaged")
+        let damage = ArchiveError.damaged("the file header is corrupt")
         guard encapsulated.count == ArchiveFormat.encapsulatedCount, let size = count.first,
             [0, ArchiveFormat.forServersCount].contains(Int(size)), shared.count == Int(size)
         else { throw damage }
@@ -295,7 +297,9 @@ package struct ArchiveReader: ~Copyable {
         guard !isAtEnd else { return nil }
         let prefix = try file.read(4)
         var header = ByteReader(prefix)
-        let damage = ArchiveError.damaged("it is cut off or damaged at byte \(start)")
+        let damage = ArchiveError.damaged(
+            "the file is truncated or corrupt at byte offset \(start)"
+        )
         guard let size = try? header.u32() else { throw damage }
         let (isLast, count) = (size & ArchiveFormat.lastFlag != 0, size & ~ArchiveFormat.lastFlag)
         guard count <= ArchiveFormat.frameMax else { throw damage }
@@ -323,11 +327,15 @@ package struct ArchiveReader: ~Copyable {
     private mutating func checkEnd() throws {
         let signature = try file.read(BackupSigner.signatureCount)
         guard signature.count == BackupSigner.signatureCount, file.position == file.count else {
-            throw ArchiveError.damaged("it does not end as it should")
+            throw ArchiveError.damaged(
+                "the signature at the end of the file is truncated or is followed by extra "
+                    + "data"
+            )
         }
         if let signer, !signer.isSignature(signature, of: digest.bytes) {
             throw ArchiveError.foreign(
-                "it was not written by the servers that the recovery file is of"
+                "the signature is invalid: the file is corrupt, or it was not written "
+                    + "by the server that the recovery file belongs to"
             )
         }
     }

@@ -24,8 +24,11 @@ struct ShippedRecord {
     var trouble: String? {
         guard let checkpoint, !checkpoint.isOf(tree) else { return nil }
         return
-            "the record in the backup is not the one that the server signed last, of \(checkpoint.size) lines: "
-            + "lines were lost or changed. `warbler audit verify` with a witness's hashes names them"
+            """
+            the audit log in the backup does not match its last signed checkpoint \
+            (\(checkpoint.size) entries), so entries were lost or modified. To identify them, \
+            export the audit log and run `warbler audit verify` with --witness.
+            """
     }
 }
 

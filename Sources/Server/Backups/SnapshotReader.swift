@@ -11,7 +11,7 @@ package struct SnapshotReader: ~Copyable, RestoreSource {
         var opened = try ArchiveReader(path, with: opener)
         guard let first = try opened.next(),
             case .manifest(let manifest)? = try? SnapshotItem(first)
-        else { throw ArchiveError.damaged("it does not say what it is of") }
+        else { throw ArchiveError.damaged("the snapshot has no valid manifest") }
         self.manifest = manifest
         order = ItemOrder(partitions: manifest.partitions)
         archive = opened
@@ -22,12 +22,12 @@ package struct SnapshotReader: ~Copyable, RestoreSource {
     package mutating func next() throws -> SnapshotItem? {
         let place = archive.position
         guard var frame = try archive.next() else {
-            throw ArchiveError.damaged("it ends at byte \(place), and not as it should")
+            throw ArchiveError.damaged("the snapshot ends unexpectedly at byte offset \(place)")
         }
         defer { Cipher.wipe(&frame) }
         let item: SnapshotItem
         do { item = try SnapshotItem(frame) } catch {
-            throw ArchiveError.foreign("what stands at byte \(place) cannot be read: \(error)")
+            throw ArchiveError.foreign("cannot decode the data at byte offset \(place): \(error)")
         }
         if case .end(let count, _) = item {
             // Older snapshots have no audit partition.
@@ -35,13 +35,14 @@ package struct SnapshotReader: ~Copyable, RestoreSource {
             let isWhole = count == order.records && logs == Int(manifest.partitions) + 1
             guard isWhole, try archive.next() == nil else {
                 throw ArchiveError.damaged(
-                    "\(count) records were written, and \(order.records) are here"
+                    "the snapshot is inconsistent: it declares \(count) log entries "
+                        + "and contains \(order.records)"
                 )
             }
             return nil
         }
         guard order.take(item) else {
-            throw ArchiveError.damaged("what stands at byte \(place) is out of place")
+            throw ArchiveError.damaged("the data at byte offset \(place) is out of sequence")
         }
         return item
     }

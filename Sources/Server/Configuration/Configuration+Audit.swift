@@ -26,30 +26,52 @@ extension Configuration {
 extension ConfigurationSchema {
     static let audit = Section(
         name: "audit",
-        documentation:
-            "The record of logins and privileged acts (`warbler audit`). The same on all nodes.",
+        documentation: """
+            The audit log, which records logins and privileged actions. It cannot be disabled.
+            Read it with `warbler audit list`.
+            """,
         settings: [
             .integer(
-                "audit.keep_names_days",
+                "audit.identity_retention_days",
                 \.audit.keepNamesDays,
                 90...36_500,
-                "For how long it can be read who did a privileged act. All else that is personal is gone after 90 days."
+                """
+                How long the audit log keeps the identity of the user who performed, attempted or
+                approved a privileged action. Up to 30 days after this time, the identity is
+                erased and only the entry remains. All other personal data in the audit log, such
+                as IP addresses, is erased after 60 to 90 days.
+                """
             ),
             .optionalText(
                 "audit.syslog_host",
                 \.audit.syslogHost,
-                "Gets every line, with its names, as syslog over TLS (RFC 5425). null: nobody."
+                """
+                The host name or IP address of a syslog receiver, such as a SIEM system. The
+                server sends every audit entry to the receiver over TLS (RFC 5425), including user
+                names and IP addresses. With null, entries are not forwarded.
+                """
             ),
-            .integer("audit.syslog_port", \.audit.syslogPort, 1...65_535, "Where it listens."),
+            .integer(
+                "audit.syslog_port",
+                \.audit.syslogPort,
+                1...65_535,
+                "The TCP port of the syslog receiver."
+            ),
             .optionalText(
                 "audit.syslog_ca_file",
                 \.audit.syslogAuthorityFile,
-                "PEM: who signs its certificate. null: whom the machine trusts."
+                """
+                A PEM file with the certificate authorities (CAs) that verify the certificate of
+                the syslog receiver. With null, the CAs of the operating system are used.
+                """
             ),
             .optionalText(
-                "audit.syslog_identity_file",
+                "audit.syslog_client_certificate_file",
                 \.audit.syslogIdentityFile,
-                "PEM: a certificate and its key, where it asks who calls."
+                """
+                A PEM file with a client certificate and its private key, for a syslog receiver
+                that requires mutual TLS. With null, no client certificate is sent.
+                """
             ),
         ]
     )

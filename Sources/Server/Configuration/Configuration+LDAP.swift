@@ -22,94 +22,139 @@ extension Configuration {
 extension ConfigurationSchema {
     static let ldap = Section(
         name: "ldap",
-        documentation:
-            "An LDAP directory, such as OpenLDAP or Active Directory: its people log in with the password that\n"
-            + "they have there. Specs/Operations.md has an example for each.",
+        documentation: """
+            LDAP authentication, for example with OpenLDAP or Active Directory. Users log in
+            with their LDAP username and password, and the server creates their account at the
+            first login. For examples, see Specs/HowTo/ConfigureLDAP.md.
+            """,
         settings: [
             .texts(
-                "ldap.addresses",
+                "ldap.uris",
                 \.ldap.addresses,
-                "ldaps://HOST, or ldap://HOST, where TLS begins by StartTLS. Of several, the next is asked where\n"
-                    + "one does not answer. Without any there is no directory."
+                """
+                The LDAP servers, each as ldaps://HOST[:PORT] (TLS) or ldap://HOST[:PORT]
+                (StartTLS). If a server is unreachable, the next server is tried. An empty list
+                disables LDAP authentication.
+                """
             ),
             .optionalText(
                 "ldap.ca_file",
                 \.ldap.authorityFile,
-                "PEM: who signs the directory's certificate. null: whom the machine trusts."
+                """
+                A PEM file with the certificate authorities (CAs) that verify the certificate of
+                the LDAP server. With null, the CAs of the operating system are used.
+                """
             ),
             .flag(
-                "ldap.without_tls",
+                "ldap.allow_plaintext",
                 \.ldap.withoutTLS,
-                "Send passwords in the clear: for tests, to ldap://127.0.0.1 only."
+                """
+                Connects without TLS, so passwords are sent unencrypted. This is intended for
+                tests, and is allowed only with ldap://127.0.0.1 and ldap://[::1].
+                """
             ),
             .optionalText(
                 "ldap.bind_dn",
                 \.ldap.bindDN,
-                "Who looks people up: an account of this server's own, which may read people and change\n"
-                    + "nothing. null: nobody in particular, where the directory allows that."
+                """
+                The distinguished name (DN) of the service account that searches for users. The
+                account needs only read access to user entries. With null, the server searches
+                anonymously.
+                """
             ),
             .secret(
                 "ldap.bind_password",
                 \.ldap.bindPassword,
-                "Better kept in a file of its own:"
+                """
+                The password of the service account. Prefer `bind_password_file`, which keeps the
+                secret out of this file.
+                """
             ),
             .optionalText(
                 "ldap.bind_password_file",
                 \.ldap.bindPasswordFile,
-                "A file whose first line is the password, readable by its owner only."
+                """
+                A file whose first line is the password of the service account. The file must be
+                accessible only to its owner (mode 0600). Do not set both this setting and
+                `bind_password`.
+                """
             ),
             .optionalText(
                 "ldap.base",
                 \.ldap.base,
-                "Where people are, such as ou=people,dc=example,dc=org: there and below."
+                """
+                The base DN of the subtree that is searched for users, for example
+                ou=people,dc=example,dc=org. Required if `uris` is set.
+                """
             ),
             .text(
                 "ldap.filter",
                 \.ldap.filter,
-                "Who of them may log in. Whoever does not pass any more is locked within\n"
-                    + "`check_seconds`, and unlocked when they pass again."
+                """
+                The LDAP search filter that a user's entry must match for the user to log in. If
+                the entry no longer matches, the next LDAP sync locks the account. The account is
+                unlocked automatically when the entry matches again.
+                """
             ) { text throws(SettingProblem) in
                 guard text.hasPrefix("("), text.hasSuffix(")") else {
                     throw SettingProblem(
-                        message: "must stand in parentheses, as (objectClass=person)"
+                        message: "must be enclosed in parentheses, for example (objectClass=person)"
                     )
                 }
             },
             .text(
-                "ldap.name_attribute",
+                "ldap.username_attribute",
                 \.ldap.nameAttribute,
-                "What people type as their name. Active Directory: sAMAccountName.",
+                """
+                The attribute that contains the username that users enter at login. For Active
+                Directory, use sAMAccountName.
+                """,
                 check: checkAttribute
             ),
             .text(
                 "ldap.display_name_attribute",
                 \.ldap.displayNameAttribute,
-                "What others see of them at first.",
+                "The attribute that provides the initial display name of a new account.",
                 check: checkAttribute
             ),
             .text(
                 "ldap.id_attribute",
                 \.ldap.idAttribute,
-                "What never changes and is never given to others: by this alone people are known. Active\n"
-                    + "Directory: objectGUID.",
+                """
+                The attribute that links an LDAP entry to its account. The value must never change
+                and must never be reused, because an entry with the same value gains access to the
+                account. For Active Directory, use objectGUID.
+                """,
                 check: checkAttribute
             ),
             .texts(
                 "ldap.roles",
                 \.ldap.roles,
-                "ROLE=FILTER, such as \"support=(memberOf=cn=helpdesk,ou=groups,dc=example,dc=org)\". The first\n"
-                    + "that somebody passes gives them the role at their login, until they pass no more. Never owner."
+                """
+                Assigns roles from LDAP. Each item has the form ROLE=(FILTER). At login, a user
+                receives the role of the first filter that matches, and keeps the role until the
+                filter no longer matches. LDAP cannot assign the owner role.
+                Example: ["support=(memberOf=cn=helpdesk,ou=groups,dc=example,dc=org)"]
+                """
             ),
             .text(
-                "ldap.title",
+                "ldap.display_name",
                 \.ldap.title,
-                "What people call it, such as the name of your company."
+                """
+                The name of the LDAP service that users see on the login and account pages, for
+                example the name of your organisation.
+                """
             ),
             .integer(
-                "ldap.check_seconds",
+                "ldap.sync_interval_seconds",
                 \.ldap.checkSeconds,
                 1...86_400,
-                "How often the directory is asked who still passes."
+                """
+                The interval of the LDAP sync, which checks that linked users still match
+                `filter`. A user who is removed from LDAP keeps access until the next sync. If
+                more than five users and more than 10% of users are missing at once, the sync
+                locks no accounts until you run `warbler ldap confirm`.
+                """
             ),
         ]
     )
@@ -125,7 +170,7 @@ private func checkAttribute(_ name: String) throws(SettingProblem) {
         }
     }
     guard isName else {
-        throw SettingProblem(message: "must be the name of an attribute, not \"\(name)\"")
+        throw SettingProblem(message: "must be an LDAP attribute name, not \"\(name)\"")
     }
 }
 
@@ -136,7 +181,7 @@ extension ConfigurationLoader {
         where provider.id == "ldap" {
             complain(
                 whereSet("\(ConfigurationSchema.openIDProviders.name).\(index)"),
-                "no provider can have the id `ldap`: accounts of the directory are known by it"
+                "the `idp_id` \"ldap\" is reserved for LDAP accounts. Choose another ID."
             )
         }
         for problem in ldap.problems {
@@ -145,7 +190,10 @@ extension ConfigurationLoader {
         guard let file = ldap.bindPasswordFile else { return }
         let place = whereSet("ldap.bind_password_file")
         guard ldap.bindPassword == nil else {
-            return complain(place, "give the directory's password itself or its file, not both")
+            return complain(
+                place,
+                "set either `ldap.bind_password` or `ldap.bind_password_file`, not both"
+            )
         }
         configuration.ldap.bindPassword = firstLine(of: file, place)
     }
@@ -159,14 +207,17 @@ extension Configuration.LDAP {
         for address in addresses where Address(address) == nil {
             problems.append(
                 (
-                    "addresses",
-                    "`ldap.addresses` holds \"\(address)\", which is neither ldaps://HOST nor ldap://HOST"
+                    "uris",
+                    "`ldap.uris` contains the invalid URI \"\(address)\". Use ldaps://HOST[:PORT] or ldap://HOST[:PORT]."
                 )
             )
         }
         if withoutTLS, !places.allSatisfy(\.isLoopback) {
             problems.append(
-                ("without_tls", "`ldap.without_tls` is for ldap://127.0.0.1 and ldap://[::1] only")
+                (
+                    "allow_plaintext",
+                    "`ldap.allow_plaintext` is allowed only with ldap://127.0.0.1 and ldap://[::1]"
+                )
             )
         }
         for text in roles {
@@ -176,11 +227,16 @@ extension Configuration.LDAP {
             }
         }
         if base == nil {
-            problems.append(("addresses", "`ldap.addresses` needs `base`: where people are"))
+            problems.append(
+                ("uris", "`ldap.uris` requires `ldap.base`, the base DN of the user entries")
+            )
         }
         if bindDN != nil, bindPassword == nil, bindPasswordFile == nil {
             problems.append(
-                ("bind_dn", "`ldap.bind_dn` needs `bind_password` or `bind_password_file`")
+                (
+                    "bind_dn",
+                    "`ldap.bind_dn` requires `ldap.bind_password` or `ldap.bind_password_file`"
+                )
             )
         }
         return problems

@@ -3,7 +3,7 @@ extension Configuration {
     package var oauthObstacle: String? {
         guard let address = server.publicBaseURL else {
             return
-                "Clients are not told of OAuth: it needs `server.public_base_url`, the address that they reach this server at."
+                "OAuth login and the login page are disabled because `server.public_base_url` is not set."
         }
         let host = address.drop { $0 != ":" }.dropFirst(3)
         let isOwn = ["localhost", "127.0.0.1", "[::1]"].contains { name in
@@ -12,7 +12,7 @@ extension Configuration {
         // Element X gives up on a server with HTTPS that sends it to one without.
         guard address.hasPrefix("https://") || isOwn else {
             return
-                "Clients are not told of OAuth: `server.public_base_url` must begin with https://."
+                "OAuth login and the login page are disabled because `server.public_base_url` does not begin with https://."
         }
         return nil
     }

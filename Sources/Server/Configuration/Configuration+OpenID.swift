@@ -21,22 +21,29 @@ extension Configuration {
 
 extension ConfigurationSchema {
     static let openIDProviders = ListSection(
-        "open_id_providers",
+        "oidc_providers",
         after: "passwords",
         \.openIDProviders,
         of: Configuration.OpenIDProvider(),
         """
-        Accounts that people have elsewhere, by OpenID Connect: the login page shows a button for each
-        entry. It needs `server.public_base_url`. Tell the provider that answers go to
-        PUBLIC_BASE_URL/_matrix/client/unstable/warbler/callback/ID, and word of logouts to
-        PUBLIC_BASE_URL/_matrix/client/unstable/warbler/logout/ID.
+        Single sign-on (SSO) with OpenID Connect (OIDC). The login page shows a button for
+        each identity provider in this list. OIDC requires `server.public_base_url`.
+        Register Warbler at the provider as a confidential client with these URLs:
+          Redirect URI:
+            PUBLIC_BASE_URL/_matrix/client/unstable/warbler/callback/IDP_ID
+          Back-channel logout URI:
+            PUBLIC_BASE_URL/_matrix/client/unstable/warbler/logout/IDP_ID
+        For examples, see Specs/HowTo/ConfigureOIDC.md.
         """,
         [
             .text(
-                "id",
+                "idp_id",
                 \.id,
-                "Names the provider in addresses and in what is kept of accounts: it can NEVER change. Small\n"
-                    + "letters, digits and `-`."
+                """
+                Required. A unique ID for the provider, of up to 32 lower-case letters, digits and
+                hyphens. The ID "ldap" is reserved. Do NOT change the ID after users have logged
+                in, because the links to their accounts depend on it.
+                """
             ) { text throws(SettingProblem) in
                 let isName = text.utf8.allSatisfy {
                     (UInt8(ascii: "a")...UInt8(ascii: "z")).contains($0)
@@ -45,51 +52,96 @@ extension ConfigurationSchema {
                 }
                 guard isName, text.utf8.count <= 32 else {
                     throw SettingProblem(
-                        message: "must be up to 32 small letters, digits and `-`, not \"\(text)\""
+                        message:
+                            "must consist of at most 32 lower-case letters, digits and hyphens, not \"\(text)\""
                     )
                 }
             },
-            .optionalText("title", \.title, "On the login page's button; the `id` if left out."),
+            .optionalText(
+                "idp_name",
+                \.title,
+                "The provider name that the login button shows. With null, `idp_id` is shown."
+            ),
             .text(
                 "issuer",
                 \.issuer,
-                "As the provider itself writes it in its `/.well-known/openid-configuration`.",
+                """
+                Required. The issuer URL, exactly as it appears in the provider's discovery
+                document (/.well-known/openid-configuration). The URL must use HTTPS unless the
+                host is localhost.
+                """,
                 check: checkIssuer
             ),
-            .text("client_id", \.clientID, "What the provider calls this server."),
-            .secret("client_secret", \.clientSecret, "Better kept in a file of its own:"),
+            .text(
+                "client_id",
+                \.clientID,
+                "Required. The client ID under which Warbler is registered at the provider."
+            ),
+            .secret(
+                "client_secret",
+                \.clientSecret,
+                """
+                The client secret that the provider issued. Either the secret or its file is
+                required. Prefer `client_secret_file`, which keeps the secret out of this file.
+                """
+            ),
             .optionalText(
                 "client_secret_file",
                 \.clientSecretFile,
-                "A file whose first line is the secret, readable by its owner only."
+                """
+                A file whose first line is the client secret. The file must be accessible only to
+                its owner (mode 0600). Do not set both this setting and `client_secret`.
+                """
             ),
             .texts(
-                "second_factors",
+                "mfa_claim_values",
                 \.secondFactors,
-                "What the provider says in `acr` or `amr` of who showed a second factor there, such as [mfa]: it\n"
-                    + "counts here, too. [\"*\"] if it wants one of everybody. Else this server asks for its own."
+                """
+                The values of the `acr` or `amr` claim which prove that the user completed MFA at
+                the provider, for example ["mfa"]. For such a login, Warbler does not ask for its
+                own second factor. ["*"] treats every login as MFA, which is safe only if the
+                provider enforces MFA for all users. With an empty list, MFA at the provider is
+                ignored.
+                """
             ),
             .texts(
                 "roles",
                 \.roles,
-                "ROLE=GROUP, such as [support=helpdesk]. The first whose group the claim `groups` names gives the\n"
-                    + "role, for a day from each login by this provider. Never owner."
+                """
+                Assigns roles from the `groups` claim. Each item has the form ROLE=GROUP, for
+                example ["support=helpdesk"]. A user receives the role of the first matching item
+                for 24 hours after each login through this provider. A provider cannot assign the
+                owner role.
+                """
             ),
             .flag(
-                "inside",
+                "allow_private_address",
                 \.inside,
-                "The issuer's host is in your own network, not on the Internet. Certificates must be known to\n"
-                    + "this machine (/usr/local/share/ca-certificates)."
+                """
+                Allows the issuer's host to have a private or loopback IP address. The exception
+                applies only to the host and port of the issuer. If a private certificate
+                authority signed the provider's certificate, add that authority to the trust store
+                of the operating system on every node.
+                """
             ),
             .flag(
-                "new_accounts",
+                "auto_create_users",
                 \.newAccounts,
-                "Who has no account here gets one, if nobody has the name yet."
+                """
+                Creates an account at a user's first login, named after the `preferred_username`
+                claim, if that name is available. With false, only users whose existing account is
+                linked to the provider can log in through it.
+                """
             ),
             .flag(
-                "logout_ends_chats",
+                "logout_revokes_devices",
                 \.logoutEndsChats,
-                "Who logs out there is logged out of all apps here, and needs their recovery key again."
+                """
+                Logs out all Matrix devices of a user when the provider reports a logout. The user
+                then needs the recovery key of their Matrix client to read encrypted messages
+                again. With false, the logout ends only the user's browser sessions on the login
+                and account pages.
+                """
             ),
         ]
     )
@@ -101,7 +153,7 @@ extension ConfigurationSchema {
             text.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F } && !text.contains("?")
             && !text.contains("#") && !host.contains("@")
         guard isPlain, !host.isEmpty, text.hasPrefix("https://") || text.hasPrefix("http://") else {
-            throw SettingProblem(message: "must be an address such as https://login.example.org")
+            throw SettingProblem(message: "must be a URL such as https://login.example.org")
         }
         let isOwn = ["localhost", "127.0.0.1", "[::1]"].contains { name in
             host == name || host.hasPrefix(name + ":")
@@ -109,7 +161,7 @@ extension ConfigurationSchema {
         guard text.hasPrefix("https://") || isOwn else {
             throw SettingProblem(
                 message:
-                    "must begin with https://: without TLS anybody on the way can log in as anybody"
+                    "must begin with https://, because without TLS a network attacker could log in as any user"
             )
         }
     }
@@ -121,33 +173,37 @@ extension ConfigurationLoader {
         let providers = configuration.openIDProviders
         guard !providers.isEmpty else { return }
         if let obstacle = configuration.oauthObstacle {
-            complain(whereSet("\(name).0"), "there is no login page for `\(name)`. \(obstacle)")
+            complain(whereSet("\(name).0"), "`\(name)` requires the login page. \(obstacle)")
         }
         for (index, provider) in providers.enumerated() {
             let place = whereSet("\(name).\(index)")
             let needed = [
-                ("id", provider.id), ("issuer", provider.issuer), ("client_id", provider.clientID),
+                ("idp_id", provider.id), ("issuer", provider.issuer),
+                ("client_id", provider.clientID),
             ]
             for (key, value) in needed where value.isEmpty {
-                complain(place, "an entry of `\(name)` needs `\(key)`")
+                complain(place, "each entry of `\(name)` requires `\(key)`")
             }
             for text in provider.roles where Configuration.GroupRole(text) == nil {
                 complain(place, Configuration.GroupRole.problem(text, form: "GROUP"))
             }
             if providers[..<index].contains(where: { $0.id == provider.id }), !provider.id.isEmpty {
-                complain(place, "two entries of `\(name)` have the id `\(provider.id)`")
+                complain(
+                    place,
+                    "two entries of `\(name)` have the `idp_id` \"\(provider.id)\". Give each provider a unique ID."
+                )
             }
             if let file = provider.clientSecretFile {
                 guard provider.clientSecret == nil else {
-                    complain(place, "give the client's secret itself or its file, not both")
+                    complain(place, "set either `client_secret` or `client_secret_file`, not both")
                     continue
                 }
                 configuration.openIDProviders[index].clientSecret = firstLine(of: file, place)
             } else if provider.clientSecret == nil {
                 complain(
                     place,
-                    "an entry of `\(name)` needs `client_secret` or `client_secret_file`: the provider made "
-                        + "one when this server was registered there"
+                    "each entry of `\(name)` requires `client_secret` or `client_secret_file`. Use the "
+                        + "secret that the provider issued when you registered Warbler as a client."
                 )
             }
         }

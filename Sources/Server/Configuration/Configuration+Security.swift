@@ -8,8 +8,8 @@ extension Configuration {
     /// A warning for the operator if the default MFA policy cannot be enforced.
     package var mfaWarning: String? {
         guard server.secondFactorFor == .auto, oauthObstacle != nil else { return nil }
-        return "MFA is not enforced, because the server has no login page. "
-            + "Set `server.public_base_url` to an https:// address."
+        return "MFA is not enforced because the login page is disabled. "
+            + "Set `server.public_base_url` to an https:// URL."
     }
 
     /// The files and directories that contain keys, passwords or user data.
@@ -44,10 +44,10 @@ extension ConfigurationLoader {
             settings.oauthObstacle != nil
         {
             complain(
-                whereSet("server.second_factor_for"),
-                "`server.second_factor_for: \(server.secondFactorFor.rawValue)` cannot be enforced "
-                    + "without the login page. Set `server.public_base_url` to an https:// address, "
-                    + "or set `server.second_factor_for` to auto to run without MFA."
+                whereSet("server.mfa_required_for"),
+                "`server.mfa_required_for: \(server.secondFactorFor.rawValue)` cannot be enforced "
+                    + "without the login page. Set `server.public_base_url` to an https:// URL, "
+                    + "or set `server.mfa_required_for` to auto to run without MFA."
             )
         }
         if server.registration == .open {
@@ -57,15 +57,18 @@ extension ConfigurationLoader {
             )
         }
         if keys.provider != .exec {
-            reject(["keys.command"], "unless `keys.provider` is exec. Set the provider")
+            reject(["keys.command"], "unless `keys.provider` is exec. Change `keys.provider`")
         }
         if keys.provider != .env {
-            reject(["keys.variable"], "unless `keys.provider` is env. Set the provider")
+            reject(["keys.variable"], "unless `keys.provider` is env. Change `keys.provider`")
         }
         if audit.syslogHost == nil {
             reject(
-                ["audit.syslog_port", "audit.syslog_ca_file", "audit.syslog_identity_file"],
-                "without `audit.syslog_host`. Set the host"
+                [
+                    "audit.syslog_port", "audit.syslog_ca_file",
+                    "audit.syslog_client_certificate_file",
+                ],
+                "without `audit.syslog_host`. Set `audit.syslog_host`"
             )
         }
         if ldap.addresses.isEmpty {
@@ -74,10 +77,13 @@ extension ConfigurationLoader {
                 $0.hasPrefix("ldap.")
                     && ($0 != "ldap.bind_password" || ldap.bindPasswordFile == nil)
             }
-            reject(keys.sorted(), "without `ldap.addresses`. Set the addresses")
+            reject(keys.sorted(), "without `ldap.uris`. Set `ldap.uris`")
         } else {
             if ldap.withoutTLS {
-                reject(["ldap.ca_file"], "with `ldap.without_tls`. Enable TLS")
+                reject(
+                    ["ldap.ca_file"],
+                    "with `ldap.allow_plaintext`. Disable `ldap.allow_plaintext`"
+                )
             }
             if ldap.bindDN == nil {
                 reject(
@@ -85,7 +91,7 @@ extension ConfigurationLoader {
                         ldap.bindPasswordFile == nil
                             ? "ldap.bind_password" : "ldap.bind_password_file"
                     ],
-                    "without `ldap.bind_dn`. Set the DN"
+                    "without `ldap.bind_dn`. Set `ldap.bind_dn`"
                 )
             }
         }
@@ -114,8 +120,8 @@ extension ConfigurationLoader {
         {
             complain(
                 whereSet("listen.\(index)"),
-                "`listen.\(index).tls_certificate_file` or its key differs from the first TLS listener's. "
-                    + "All listeners must use the same certificate, which has to cover all host names."
+                "`listen.\(index)` uses a different certificate or key file than the first TLS listener. "
+                    + "Use the same certificate for all listeners, and include all host names in it."
             )
         }
     }

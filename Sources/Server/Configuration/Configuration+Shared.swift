@@ -4,12 +4,13 @@ extension Configuration {
     package var shared: [String: String] {
         let names = [
             "server.public_base_url", "server.default_room_version", "server.registration",
-            "server.second_factor_for", "server.directory_without_login",
-            "server.access_token_seconds", "server.presence", "server.notices",
-            "server.encrypt_new_rooms", "audit.keep_names_days", "audit.syslog_host",
+            "server.mfa_required_for", "server.public_room_directory",
+            "server.refreshable_access_token_lifetime_seconds", "server.presence", "server.notices",
+            "server.encrypt_new_rooms", "audit.identity_retention_days", "audit.syslog_host",
             "audit.syslog_port", "server.public_profiles", "network.token_in_query",
-            "cluster.out_of_touch_seconds",
-            "ldap.base", "ldap.filter", "ldap.name_attribute", "ldap.id_attribute", "ldap.roles",
+            "cluster.max_auth_staleness_seconds",
+            "ldap.base", "ldap.filter", "ldap.username_attribute", "ldap.id_attribute",
+            "ldap.roles",
         ]
         let sections = [
             "passwords.", "limits.", "rate_limits.", "calls.", "media.", "push.",

@@ -69,7 +69,9 @@ package struct Configuration: Sendable, Equatable {
     package enum SecondFactorFor: String, Sendable, CaseIterable {
         /// `administrators` if the server has a login page, and `nobody` with a warning otherwise.
         case auto
-        case nobody, administrators, everybody
+        case nobody = "none"
+        case administrators
+        case everybody = "all"
     }
 
     /// Which new rooms are encrypted, whatever the client asks for.
@@ -225,7 +227,7 @@ package struct Configuration: Sendable, Equatable {
         package var socketPath: String?
     }
 
-    /// Where the administration socket lies.
+    /// Where the admin socket lies.
     package var adminSocketPath: String { admin.socketPath ?? data.directory + "/admin.sock" }
 
     /// For `--bench` only: lifts request rates, connections per address, long polls per device,

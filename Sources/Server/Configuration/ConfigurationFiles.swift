@@ -17,17 +17,19 @@ func readText(_ path: String) -> Result<String, FileProblem> {
         guard count > 0 else { return .failure(FileProblem(message: cannotRead(path))) }
         bytes += chunk[..<count]
         guard bytes.count <= 1 << 20 else {
-            return .failure(FileProblem(message: "\(path) is larger than 1 MiB"))
+            return .failure(
+                FileProblem(message: "cannot read \(path): the file is larger than 1 MiB")
+            )
         }
     }
     guard let text = String(validating: bytes, as: UTF8.self) else {
-        return .failure(FileProblem(message: "\(path) is not UTF-8 text"))
+        return .failure(FileProblem(message: "cannot read \(path): the file is not valid UTF-8"))
     }
     return .success(text)
 }
 
 private func cannotRead(_ path: String) -> String {
-    "\(path) cannot be read: \(String(cString: strerror(errno)))"
+    "cannot read \(path): \(String(cString: strerror(errno)))"
 }
 
 func isReadableByOthers(_ path: String) -> Bool {

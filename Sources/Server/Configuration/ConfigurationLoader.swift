@@ -63,7 +63,10 @@ struct ConfigurationLoader {
         }
         guard let root, !isNull(root) else { return }
         guard let sections = root.mapping else {
-            complain(place(root, file), "the file must hold sections such as `server:`")
+            complain(
+                place(root, file),
+                "the file must be a YAML mapping of sections such as `server:`"
+            )
             return
         }
         let lists = ConfigurationSchema.lists
@@ -77,7 +80,7 @@ struct ConfigurationLoader {
             } else {
                 complain(
                     place(key, file),
-                    "there is no section `\(name)`",
+                    "unknown section `\(name)`",
                     nearest: nearestWord(to: name, among: known)
                 )
             }
@@ -87,7 +90,7 @@ struct ConfigurationLoader {
     private mutating func readSection(_ section: String, _ node: Node, file: String) {
         if isNull(node) { return }
         guard let mapping = node.mapping else {
-            complain(place(node, file), "`\(section)` must be a group of keys")
+            complain(place(node, file), "`\(section)` must be a mapping of keys to values")
             return
         }
         for (key, value) in mapping {
@@ -98,7 +101,7 @@ struct ConfigurationLoader {
     private mutating func read(_ list: ListSection, _ node: Node, file: String) {
         if isNull(node), list.isEmptyAllowed { return }
         guard let items = node.sequence, !items.isEmpty || list.isEmptyAllowed else {
-            let least = list.isEmptyAllowed ? "" : " with at least one address"
+            let least = list.isEmptyAllowed ? "" : " with at least one entry"
             complain(place(node, file), "`\(list.name)` must be a list\(least)")
             return
         }
@@ -109,7 +112,7 @@ struct ConfigurationLoader {
             guard let mapping = item.mapping else {
                 complain(
                     place(item, file),
-                    "an entry of `\(list.name)` must be a group of keys"
+                    "an entry of `\(list.name)` must be a mapping of keys to values"
                 )
                 continue
             }
@@ -134,7 +137,7 @@ struct ConfigurationLoader {
                     let meant = prefix + key.replacing(".", with: "__").uppercased()
                     complain(
                         name,
-                        "this variable has no effect. To set `\(key)`, name it \(meant)."
+                        "this environment variable has no effect. To set `\(key)`, rename the variable to \(meant)."
                     )
                 }
                 continue
@@ -190,11 +193,17 @@ struct ConfigurationLoader {
         let name = list.name
         let words = key.split(separator: ".")
         guard words.count == 3, let index = Int(words[1]), index >= 0 else {
-            complain(place, "`\(key)` must be \(name).NUMBER.KEY, counted from 0")
+            complain(
+                place,
+                "`\(key)` must have the form \(name).INDEX.KEY, where INDEX starts at 0"
+            )
             return
         }
         guard index <= list.count(configuration) else {
-            complain(place, "`\(name).\(index)` would leave a gap in the list")
+            complain(
+                place,
+                "`\(name).\(index)` would leave a gap in the list. Number the entries consecutively from 0."
+            )
             return
         }
         if index == list.count(configuration) { list.append(&configuration) }
@@ -202,7 +211,7 @@ struct ConfigurationLoader {
         guard let setting = list.keys.firstIndex(of: String(words[2])) else {
             complain(
                 place,
-                "there is no key `\(words[2])` in an entry of `\(name)`",
+                "unknown key `\(words[2])` in an entry of `\(name)`",
                 nearest: nearestWord(to: String(words[2]), among: list.keys)
             )
             return
@@ -221,7 +230,7 @@ struct ConfigurationLoader {
         let near =
             nearestWord(to: key, among: all.filter { $0.hasPrefix(section) })
             ?? nearestWord(to: key, among: all)
-        complain(place, "there is no key `\(key)`", nearest: near)
+        complain(place, "unknown setting `\(key)`", nearest: near)
     }
 
     mutating func complain(_ place: String, _ message: String, nearest: String? = nil) {
@@ -298,7 +307,8 @@ struct ConfigurationLoader {
         if configuration.adminSocketPath.utf8.count > 107 {
             complain(
                 places["admin.socket_path"] ?? places["data.directory"] ?? "admin.socket_path",
-                "`admin.socket_path` is longer than the 107 bytes a socket's path may have"
+                "the path of the admin socket exceeds the limit of 107 bytes. Set `admin.socket_path` "
+                    + "to a shorter path."
             )
         }
     }
@@ -308,7 +318,10 @@ struct ConfigurationLoader {
         let place = places["server.registration_token_file"] ?? "server.registration_token_file"
         if let file = server.registrationTokenFile, server.registration == .token {
             if server.registrationToken != nil {
-                complain(place, "give the registration token itself or its file, not both")
+                complain(
+                    place,
+                    "set either `server.registration_token` or `server.registration_token_file`, not both"
+                )
                 return
             }
             if let token = firstLine(of: file, place) {
@@ -317,7 +330,8 @@ struct ConfigurationLoader {
         } else if server.registration == .token, server.registrationToken == nil {
             complain(
                 places["server.registration"] ?? "server.registration",
-                "`registration: token` needs `registration_token` or `registration_token_file`"
+                "`server.registration: token` requires `server.registration_token` or "
+                    + "`server.registration_token_file`"
             )
         }
     }
@@ -325,30 +339,36 @@ struct ConfigurationLoader {
     /// Of a file that only its owner may read. Nil, and a complaint, where there is none.
     mutating func firstLine(of file: String, _ place: String) -> Secret? {
         if isReadableByOthers(file) {
-            complain(place, "\(file) can be read by others: chmod 600 it")
+            complain(
+                place,
+                "the secret file \(file) is accessible to other users. Run `chmod 600 \(file)`."
+            )
         }
         switch readText(file) {
         case .failure(let problem): complain(place, problem.message)
         case .success(let text):
             let line = String(text.prefix { !$0.isNewline })
             if !line.isEmpty { return Secret(line) }
-            complain(place, "\(file) holds nothing in its first line")
+            complain(place, "the first line of \(file) is empty. Put the secret on the first line.")
         }
         return nil
     }
 
     private mutating func checkCalls() {
         let calls = configuration.calls
-        let place = places["calls.turn_secret_file"] ?? "calls.turn_secret_file"
+        let place = places["calls.turn_shared_secret_file"] ?? "calls.turn_shared_secret_file"
         if let file = calls.turnSecretFile {
             guard calls.turnSecret == nil else {
-                return complain(place, "give the TURN server's secret itself or its file, not both")
+                return complain(
+                    place,
+                    "set either `calls.turn_shared_secret` or `calls.turn_shared_secret_file`, not both"
+                )
             }
             configuration.calls.turnSecret = firstLine(of: file, place)
         } else if !calls.turnURIs.isEmpty, calls.turnSecret == nil {
             complain(
                 places["calls.turn_uris"] ?? "calls.turn_uris",
-                "`turn_uris` needs `turn_secret` or `turn_secret_file`"
+                "`calls.turn_uris` requires `calls.turn_shared_secret` or `calls.turn_shared_secret_file`"
             )
         }
     }
@@ -357,26 +377,30 @@ struct ConfigurationLoader {
         for (index, listener) in configuration.listen.enumerated() {
             let place = places["listen.\(index)"] ?? "listen.\(index)"
             if (listener.tlsCertificateFile == nil) != (listener.tlsKeyFile == nil) {
-                complain(place, "TLS needs both `tls_certificate_file` and `tls_key_file`")
+                complain(place, "TLS requires both `tls_certificate_file` and `tls_key_file`")
             } else if !listener.usesTLS, !listener.isLoopback, !listener.behindProxy {
                 complain(
                     place,
-                    "plain HTTP is served on loopback only: give \(listener.address) a certificate "
-                        + "and key, or say `behind_proxy: true`"
+                    "plain HTTP is not allowed on \(listener.address), which is not a loopback address. "
+                        + "Set `tls_certificate_file` and `tls_key_file`, or set `behind_proxy: true` "
+                        + "if a reverse proxy terminates TLS."
                 )
             }
             if listener.behindProxy, configuration.network.trustedProxies.isEmpty {
                 complain(
                     place,
-                    "`behind_proxy` needs `network.trusted_proxies`: without the proxy's address there, all "
-                        + "people share the limits of one"
+                    "`behind_proxy` requires the proxy's address in `network.trusted_proxies`. "
+                        + "Otherwise, all users would share the rate limits of one address."
                 )
             }
             for earlier in configuration.listen[..<index]
             where earlier.address == listener.address && earlier.port == listener.port
                 && listener.port != 0
             {
-                complain(place, "\(listener.address) port \(listener.port) is listed twice")
+                complain(
+                    place,
+                    "\(listener.address) port \(listener.port) appears twice in `listen`. Remove one entry."
+                )
             }
         }
     }
@@ -385,7 +409,7 @@ struct ConfigurationLoader {
         if configuration.keys.provider == .exec, configuration.keys.command.isEmpty {
             complain(
                 places["keys.provider"] ?? "keys.provider",
-                "`provider: exec` needs `command`, a list that begins with a program"
+                "`keys.provider: exec` requires `keys.command`, a list of a program and its arguments"
             )
         }
     }
@@ -429,11 +453,11 @@ private func yamlMessage(_ error: any Error) -> String {
     switch error as? YamlError {
     case .scanner(_, let problem, _, _), .parser(_, let problem, _, _),
         .composer(_, let problem, _, _):
-        "this is not YAML: \(problem)"
+        "invalid YAML: \(problem)"
     case .duplicatedKeysInMapping(let keys, _):
-        "a group holds these keys twice: \(keys.sorted().joined(separator: ", "))"
-    case .reader: "this is not YAML: the file is not UTF-8 text"
-    default: "this is not YAML"
+        "duplicate keys in a mapping: \(keys.sorted().joined(separator: ", "))"
+    case .reader: "invalid YAML: the file is not valid UTF-8"
+    default: "invalid YAML"
     }
 }
 

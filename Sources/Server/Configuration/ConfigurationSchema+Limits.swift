@@ -1,190 +1,262 @@
 extension ConfigurationSchema {
     static let limits = Section(
         name: "limits",
-        documentation: "Ceilings on what one request, connection or user may ask for.",
+        documentation: """
+            Upper limits for requests, connections and users. They protect the server against
+            overload and denial-of-service attacks. The daily quotas are replenished gradually
+            over 24 hours, and a request that exceeds one fails with HTTP 429.
+            """,
         settings: [
             .bytes(
                 "limits.request_line_bytes",
                 \.limits.requestLineBytes,
                 1 << 10...1 << 20,
-                "Longest request line; longer ones are answered 414."
+                """
+                The maximum length of the HTTP request line, which includes the URL. A longer
+                request fails with HTTP 414.
+                """
             ),
             .bytes(
                 "limits.header_bytes",
                 \.limits.headerBytes,
                 1 << 10...1 << 20,
-                "All header fields of a request together; more is answered 431."
+                """
+                The maximum total size of the headers of a request. A larger request fails with
+                HTTP 431.
+                """
             ),
             .integer(
                 "limits.header_count",
                 \.limits.headerCount,
                 10...10_000,
-                "Header fields of a request; more are answered 431."
+                """
+                The maximum number of headers in a request. A request with more headers fails with
+                HTTP 431.
+                """
             ),
             .bytes(
                 "limits.body_bytes",
                 \.limits.bodyBytes,
                 64 << 10...64 << 20,
-                "Largest request body; larger ones are answered 413 M_TOO_LARGE."
+                """
+                The maximum size of a request body. A larger request fails with HTTP 413
+                (M_TOO_LARGE). Media uploads, filters, account data and to-device messages have
+                separate limits.
+                """
             ),
             .bytes(
                 "limits.filter_body_bytes",
                 \.limits.filterBodyBytes,
                 1 << 10...1 << 20,
-                "The same for stored filters."
+                "The maximum size of a sync filter that a client stores on the server."
             ),
             .bytes(
                 "limits.account_data_body_bytes",
                 \.limits.accountDataBodyBytes,
                 1 << 10...1 << 20,
-                "The same for account data."
+                """
+                The maximum size of one account data event (client settings that are stored on the
+                server).
+                """
             ),
             .integer(
                 "limits.json_depth",
                 \.limits.jsonDepth,
                 64...128,
-                "Deepest nesting of arrays and objects in a body."
+                "The maximum nesting depth of arrays and objects in a JSON request body."
             ),
             .integer(
-                "limits.head_seconds",
+                "limits.header_timeout_seconds",
                 \.limits.headSeconds,
                 1...600,
-                "How long the head of a request may take to arrive."
+                "The time within which a client must send the request line and all headers."
             ),
             .bytes(
-                "limits.body_bytes_per_second",
+                "limits.min_body_bytes_per_second",
                 \.limits.bodyBytesPerSecond,
                 1...1 << 30,
-                "Slowest pace at which a body may arrive, after the time below."
+                """
+                The minimum transfer rate of a request body after `body_grace_seconds` have
+                passed. A slower request fails with HTTP 408.
+                """
             ),
             .integer(
                 "limits.body_grace_seconds",
                 \.limits.bodyGraceSeconds,
                 0...600,
-                "How long a body may be slower than that."
+                """
+                The time at the start of a request body during which `min_body_bytes_per_second`
+                is not enforced. With 0, there is no grace period.
+                """
             ),
             .integer(
-                "limits.idle_seconds",
+                "limits.idle_timeout_seconds",
                 \.limits.idleSeconds,
                 1...86_400,
-                "After this long without a request a connection is closed."
+                "The time after which the server closes a connection that has no active request."
             ),
             .integer(
                 "limits.connections",
                 \.limits.connections,
                 10...1_000_000,
-                "Open connections in all."
+                "The maximum number of open client connections on this node."
             ),
             .integer(
                 "limits.connections_per_address",
                 \.limits.connectionsPerAddress,
                 1...1_000_000,
-                "Open connections of one client address (IPv6: of one /64, and four times as many of\n"
-                    + "one /48)."
+                """
+                The maximum number of open connections from one client IP address. For IPv6, the
+                limit applies to each /64 network, and four times the limit applies to each /48
+                network.
+                """
             ),
             .integer(
                 "limits.connections_per_trusted_address",
                 \.limits.connectionsPerTrustedAddress,
                 1...1_000_000,
-                "The same for loopback and trusted proxies. Each waiting /sync takes one."
+                """
+                The maximum number of open connections from one loopback address or trusted proxy.
+                This limit replaces `connections_per_address` for those addresses. Allow at least
+                one connection for each online client, because each waiting /sync request occupies
+                a connection.
+                """
             ),
             .integer(
                 "limits.http2_streams",
                 \.limits.http2Streams,
                 1...10_000,
-                "Requests under way on one HTTP/2 connection."
+                "The maximum number of concurrent requests on one HTTP/2 connection."
             ),
             .integer(
                 "limits.http2_resets_per_10_seconds",
                 \.limits.http2ResetsPer10Seconds,
                 1...1_000_000,
-                "Streams a client may reset in 10 seconds."
+                """
+                The maximum number of HTTP/2 streams that a client can reset on one connection
+                within 10 seconds. The server closes a connection that exceeds the limit. This
+                protects against the HTTP/2 Rapid Reset attack.
+                """
             ),
             .integer(
                 "limits.long_polls_per_device",
                 \.limits.longPollsPerDevice,
                 1...1_000_000,
-                "Waiting /sync requests of one device; the oldest is answered empty."
+                """
+                The maximum number of waiting /sync requests (long polls) of one device. When
+                another request arrives, the oldest request returns an empty response.
+                """
             ),
             .integer(
                 "limits.long_polls_per_user",
                 \.limits.longPollsPerUser,
                 1...1_000_000,
-                "The same for all devices of a user together."
+                """
+                The maximum number of waiting /sync requests of all devices of one user together.
+                """
             ),
             .integer(
-                "limits.long_poll_seconds",
+                "limits.long_poll_timeout_seconds",
                 \.limits.longPollSeconds,
                 1...3_600,
-                "Longest wait of a /sync; a longer timeout is shortened to this."
+                """
+                The maximum time that a /sync request waits for new events. If a client requests a
+                longer timeout, the server uses this value.
+                """
             ),
             .integer(
                 "limits.page_items",
                 \.limits.pageItems,
                 10...100_000,
-                "Most events or listed rooms of one page; a larger `limit` is lowered to this."
+                """
+                The maximum number of events or rooms in one page of a paginated response. If a
+                client requests more, the server uses this value.
+                """
             ),
             .integer(
                 "limits.invites_per_create_room",
                 \.limits.invitesPerCreateRoom,
                 0...1_000_000,
-                "Invitations in one createRoom."
+                """
+                The maximum number of users that one /createRoom request can invite. With 0, users
+                can be invited only after the room has been created.
+                """
             ),
             .integer(
                 "limits.initial_state_events",
                 \.limits.initialStateEvents,
                 0...10_000,
-                "State events in one createRoom."
+                """
+                The maximum number of `initial_state` events in one /createRoom request. With 0,
+                no such events are allowed.
+                """
             ),
             .integer(
                 "limits.devices_per_user",
                 \.limits.devicesPerUser,
                 1...1_000_000,
-                "Logins of one user that exist at once. One more ends the one that was not used for\n"
-                    + "longest."
+                """
+                The maximum number of devices (logged-in sessions) of one user. A login that
+                exceeds the limit logs out the least recently used device.
+                """
             ),
             .integer(
                 "limits.push_rules_per_user",
                 \.limits.pushRulesPerUser,
                 10...100_000,
-                "Push rules of one user."
+                "The maximum number of push rules (notification rules) that one user can create."
             ),
             .integer(
                 "limits.filters_per_user",
                 \.limits.filtersPerUser,
                 1...100_000,
-                "Stored filters of one user."
+                "The maximum number of sync filters that one user can store."
             ),
             .integer(
                 "limits.rooms_per_user_per_day",
                 \.limits.roomsPerUserPerDay,
                 0...1_000_000,
-                "Rooms one user may create in a day."
+                """
+                The number of rooms that one user can create per day. 0 does not mean unlimited;
+                it prevents users from creating rooms.
+                """
             ),
             .integer(
                 "limits.invites_per_user_per_day",
                 \.limits.invitesPerUserPerDay,
                 0...1_000_000,
-                "Invitations one user may send in a day."
+                """
+                The number of room invitations that one user can send per day. 0 does not mean
+                unlimited; it prevents users from sending invitations.
+                """
             ),
             .integer(
-                "limits.megabytes_per_user_per_day",
+                "limits.written_mebibytes_per_user_per_day",
                 \.limits.megabytesPerUserPerDay,
                 1...1_000_000,
-                "What one user may have recorded in a day, in MiB: the log keeps it for good."
+                """
+                The amount of data, as a plain number of MiB, that one user can add to the Raft
+                log per day through messages, keys and other writes. The limit prevents one user
+                from filling the disk. Uploaded files have their own quota in `media`.
+                """
             ),
             .integer(
-                "limits.stranger_logins_per_user_per_day",
+                "limits.unknown_network_logins_per_user_per_day",
                 \.limits.strangerLoginsPerUserPerDay,
                 1...1_000_000,
-                "Wrong passwords for one account in a day, from all addresses together that it never\n"
-                    + "logged in from. Whoever comes from one that it did is not kept out by them."
+                """
+                The number of failed logins per day for one account, summed over all unknown
+                networks. A network is unknown if the account has never logged in from it. The
+                limit protects against distributed password guessing. When it is reached, the user
+                can still log in with a password from a known network. The same number separately
+                limits wrong TOTP codes.
+                """
             ),
             .integer(
                 "limits.push_glob_characters",
                 \.limits.pushGlobCharacters,
                 16...4_096,
-                "Longest pattern of a push rule."
+                "The maximum length of a glob pattern in a push rule."
             ),
         ]
     )
@@ -192,8 +264,15 @@ extension ConfigurationSchema {
     static let rateLimits = Section(
         name: "rate_limits",
         documentation: """
-            Requests per second, and how many may come at once; the rest are answered 429 with
-            Retry-After. Counted per user, or per address where there is no user yet.
+            Request rate limits. Each limit is a token bucket with two settings:
+            NAME_per_second is the sustained rate, and NAME_burst is the number of requests
+            that are allowed at once after an idle period. A rate can be a fraction: 0.2 means
+            one request every 5 seconds. A request that exceeds a limit fails with HTTP 429
+            and a Retry-After header.
+            Unless stated otherwise, a limit applies to each user, or to each client address
+            if the request is not authenticated. In a cluster, the limits for logins,
+            registration, room creation and reports apply to all nodes together. The other
+            limits apply to each node separately.
             """,
         settings: Configuration.RateLimits.kinds.flatMap { kind in
             rate(kind.name, \.rateLimits[kind.name], kind.documentation)

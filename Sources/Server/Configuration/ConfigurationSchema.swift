@@ -1,5 +1,5 @@
 /// Every key there is, in the order of the printed file. The documentation is what a person reads
-/// in `warblerd --print-default-configuration`; each value has its unit in its name or there.
+/// in `warblerd --print-default-config`; each value has its unit in its name or there.
 package enum ConfigurationSchema {
     package struct Section: Sendable {
         package let name: String
@@ -29,12 +29,16 @@ package enum ConfigurationSchema {
         of: Configuration.Listener(),
         isEmptyAllowed: false,
         """
-        Where clients connect: one entry for each address. Plain HTTP is served on loopback
-        addresses only; any other address needs a certificate and its key, or
-        `behind_proxy: true` when a reverse proxy in front ends TLS.
+        The addresses on which this node accepts client connections. At least one entry is
+        required. Plain HTTP is allowed only on loopback addresses. Any other address
+        requires either a TLS certificate and key, or `behind_proxy: true`.
         """,
         [
-            .text("address", \.address, "An IP address, or localhost.") {
+            .text(
+                "address",
+                \.address,
+                "The IP address to listen on, or localhost. Use 0.0.0.0 for all IPv4 interfaces."
+            ) {
                 text throws(SettingProblem) in
                 guard text == "localhost" || AddressRange.parse(text) != nil else {
                     throw SettingProblem(
@@ -42,362 +46,371 @@ package enum ConfigurationSchema {
                     )
                 }
             },
-            .integer("port", \.port, 0...65_535, "0 lets the system choose; the log names it."),
-            .flag("behind_proxy", \.behindProxy, "Serve plain HTTP although not on loopback."),
+            .integer(
+                "port",
+                \.port,
+                0...65_535,
+                """
+                The TCP port. With 0, the operating system chooses a free port, and the server
+                writes the port number to its log.
+                """
+            ),
+            .flag(
+                "behind_proxy",
+                \.behindProxy,
+                """
+                Allows plain HTTP on an address other than loopback. Enable this only if a reverse
+                proxy terminates TLS, and add the proxy to `network.trusted_proxies`. Traffic
+                between the proxy and this node is not encrypted.
+                """
+            ),
             .optionalText(
                 "tls_certificate_file",
                 \.tlsCertificateFile,
-                "PEM, the whole chain. Read again on SIGHUP, with the key."
+                """
+                A PEM file with the TLS certificate, followed by its intermediate certificates.
+                All TLS listeners must use the same certificate and key. SIGHUP reloads both
+                files. With null, the listener serves plain HTTP.
+                """
             ),
-            .optionalText("tls_key_file", \.tlsKeyFile, "PEM, readable by its owner only."),
+            .optionalText(
+                "tls_key_file",
+                \.tlsKeyFile,
+                """
+                A PEM file with the private key of the certificate. Make the file accessible only
+                to its owner (mode 0600).
+                """
+            ),
         ]
     )
 
     private static let server = Section(
         name: "server",
-        documentation: "Who this server is.",
+        documentation: "The identity of the homeserver and its policies for accounts and rooms.",
         settings: [
             .text(
                 "server.name",
                 \.server.name,
-                "The part after the colon in user IDs (@alice:NAME). It can NEVER change once\n"
-                    + "the data folder exists: every ID and signature contains it.",
+                """
+                The Matrix server name, which is the part after the colon in user IDs
+                (@alice:example.org). You CANNOT change the name after the data directory has been
+                created, because IDs and signatures contain it.
+                """,
                 check: checkServerName
             ),
             .optionalText(
                 "server.public_base_url",
                 \.server.publicBaseURL,
-                "What clients are told to connect to, such as https://chat.example.org. Those that log in by OAuth\n"
-                    + "find the login page there; without it, they log in by password.",
+                """
+                The URL at which clients reach this server, without a trailing slash, for example
+                https://chat.example.org. An https:// URL (or an http:// URL on localhost) enables
+                the login page, which OAuth 2.0 login, MFA and OIDC require. With null, there is
+                no login page, and clients log in with a password only.
+                """,
                 check: checkBaseURL
             ),
             .choice(
                 "server.default_room_version",
                 \.server.defaultRoomVersion,
-                "Room version of new rooms: \"3\" to \"12\"."
+                """
+                The Matrix room version of a new room if the client does not request one, from "3"
+                to "12".
+                """
             ),
             .choice(
                 "server.registration",
                 \.server.registration,
-                "Who may register: closed (accounts are made with `warbler user create`),\n"
-                    + "token (whoever has the registration token), or open (anybody)."
+                """
+                Controls whether users can register their own accounts.
+                  closed: Registration is disabled. Use `warbler user create` instead.
+                  token: Registration requires the registration token.
+                  open: Any client that can reach the server can register. This attracts spam on
+                    the public Internet.
+                """
             ),
             .secret(
                 "server.registration_token",
                 \.server.registrationToken,
-                "For `registration: token`. Better kept in a file of its own:"
+                """
+                The shared token that users must enter when `registration` is token. Prefer
+                `registration_token_file`, which keeps the secret out of this file.
+                """
             ),
             .optionalText(
                 "server.registration_token_file",
                 \.server.registrationTokenFile,
-                "A file whose first line is the token, readable by its owner only."
+                """
+                A file whose first line is the registration token. The file must be accessible
+                only to its owner (mode 0600). Do not set both this setting and
+                `registration_token`.
+                """
             ),
             .integer(
-                "server.access_token_seconds",
+                "server.refreshable_access_token_lifetime_seconds",
                 \.server.accessTokenSeconds,
                 5...2_592_000,
-                "How long access tokens hold that their client renews by itself. It asks for that when it logs\n"
-                    + "in (`refresh_token`); all others hold until logout. Some renew theirs a minute early."
+                """
+                The lifetime of an access token that is issued together with a refresh token. A
+                shorter lifetime limits how long a stolen access token is useful. Some clients
+                refresh a minute before expiry, so avoid values near or below 60. Access tokens of
+                clients that do not use refresh tokens remain valid until logout.
+                """
             ),
             .choice(
-                "server.second_factor_for",
+                "server.mfa_required_for",
                 \.server.secondFactorFor,
-                "Who must use multi-factor authentication (MFA): nobody, administrators (every role except\n"
-                    + "person and bot), everybody, or auto. Users without a second factor enrol at their next login;\n"
-                    + "`warbler user list --without-second-factor` lists them. MFA needs the login page, and therefore\n"
-                    + "`public_base_url`. Without the login page, the server refuses to start with administrators or\n"
-                    + "everybody. auto means administrators if there is a login page, and nobody (with a warning) if not."
+                """
+                The users who must use multi-factor authentication (MFA).
+                  none: MFA is optional for all users.
+                  administrators: MFA is required for every role except user and bot.
+                  all: MFA is required for all users.
+                  auto: Acts as administrators if the login page is enabled. Otherwise, acts as
+                    none and logs a warning.
+                MFA requires the login page (see `public_base_url`). Without the login page, the
+                server refuses to start if the value is administrators or all. Users who need a
+                second factor and have none must enrol at their next login. To list users without
+                a second factor, run `warbler user list --without-mfa`.
+                """
             ),
             .choice(
                 "server.encrypt_new_rooms",
                 \.server.encryptNewRooms,
-                "Which new rooms are encrypted from end to end, whatever a client asks for: off (the\n"
-                    + "client decides, and most do it for rooms that are not public), dm (direct messages),\n"
-                    + "private (those, and all rooms that are not public), or all."
+                """
+                The new rooms in which the server enables end-to-end encryption even if the client
+                does not request it. Existing rooms are not affected. Stored data is always
+                encrypted at rest, regardless of this setting.
+                  off: The client decides. Most clients encrypt rooms that are not public.
+                  dm: Direct messages.
+                  private: Direct messages and all other rooms that are not public.
+                  all: All rooms.
+                """
             ),
             .flag(
-                "server.directory_without_login",
+                "server.public_room_directory",
                 \.server.directoryWithoutLogin,
-                "Show the list of public rooms to people who are not logged in."
+                """
+                Allows clients to read the room directory (the list of published rooms) without
+                logging in. With false, only logged-in users can read it.
+                """
             ),
             .flag(
                 "server.public_profiles",
                 \.server.publicProfiles,
-                "Show names and avatars to who is not logged in. That also tells anybody which accounts\n"
-                    + "there are."
+                """
+                Allows clients to read user profiles (display names and avatar URLs) without
+                logging in. An attacker can then test which accounts exist.
+                """
             ),
             .flag(
                 "server.presence",
                 \.server.presence,
-                "Show people who share a room which of them are online. Their apps are woken for it every 10\n"
-                    + "seconds at most. Servers with many thousands of people mostly do without."
+                """
+                Enables presence: users who share a room can see whether the others are online. A
+                client receives presence updates at most once every 10 seconds. Disable presence
+                to reduce the load on a server with many thousands of users.
+                """
             ),
             .flag(
                 "server.notices",
                 \.server.notices,
-                "Tell people what happens to their accounts, such as a login on a new device, in a room of the\n"
-                    + "server's own."
+                """
+                Sends server notices to users about security events on their accounts, such as a
+                login from a new device. Each user receives the notices in a dedicated room.
+                """
             ),
             .integer(
                 "server.shutdown_grace_seconds",
                 \.server.shutdownGraceSeconds,
                 0...600,
-                "How long a stop waits for requests under way."
+                """
+                The maximum time that the node waits for in-flight requests during shutdown. With
+                0, the node does not wait.
+                """
             ),
         ]
     )
 
     private static let network = Section(
         name: "network",
-        documentation: "What is believed about connections.",
+        documentation: "How the server determines the address and the access token of a client.",
         settings: [
             .ranges(
                 "network.trusted_proxies",
                 \.network.trustedProxies,
-                "Reverse proxies whose X-Forwarded-For is believed, as addresses or ranges. Everybody\n"
-                    + "else's is ignored. Name yours if it runs on another machine."
+                """
+                The IP addresses or CIDR ranges of your reverse proxies. The server takes the
+                client address from the X-Forwarded-For header only on connections from these
+                addresses. If your proxy is missing, all users share the rate limits of the
+                proxy's address. List only proxies that you control, because a listed host can
+                forge client addresses and so bypass rate limits and IP rules.
+                """
             ),
             .flag(
                 "network.token_in_query",
                 \.network.tokenInQuery,
-                "Accept ?access_token= beside the Authorization header. Not logged here, but by what is\n"
-                    + "in between."
+                """
+                Accepts access tokens in the `access_token` query parameter in addition to the
+                Authorization header. Enable this only for old clients that need it. Warbler does
+                not log the parameter, but proxies often log URLs and would expose the tokens.
+                """
             ),
         ]
     )
 
     private static let push = Section(
         name: "push",
-        documentation:
-            "Apps on phones are woken by push gateways, web servers that each app names. This server calls\n"
-            + "them on the Internet only, over HTTPS.",
+        documentation: """
+            Push notifications. Each mobile app registers the URL of its push gateway, and the
+            server sends notifications to that URL. By default, the server contacts only
+            public Internet addresses, and only over HTTPS.
+            """,
         settings: [
             .ranges(
-                "push.gateways_inside",
+                "push.allowed_private_networks",
                 \.push.gatewaysInside,
-                "Gateways of your own network that may be called as well, also over plain HTTP: addresses or\n"
-                    + "ranges. Anybody with an account can have them called, so name no more than these."
+                """
+                Private IP addresses or CIDR ranges at which push gateways are also allowed. Plain
+                HTTP is allowed for these addresses. Any user can make the server send requests to
+                them (server-side request forgery, SSRF), so list only your own gateways.
+                """
             ),
             .flag(
-                "push.tells_content",
+                "push.include_content",
                 \.push.tellsContent,
-                "Tell gateways what was said, and by whom, unless an app wants IDs only. Otherwise they learn\n"
-                    + "in which room something happened, and the app fetches the rest itself."
+                """
+                Includes the sender and the event content in push notifications, unless the app
+                requests IDs only. The operator of the push gateway can then read messages that
+                are not end-to-end encrypted. With false, a notification identifies only the room
+                and the event, and the app fetches the content from the server.
+                """
             ),
-        ]
-    )
-
-    private static let data = Section(
-        name: "data",
-        documentation: "Where everything is kept, encrypted.",
-        settings: [
-            .text(
-                "data.directory",
-                \.data.directory,
-                "Relative paths here and below start at the folder of this file."
-            )
-        ]
-    )
-
-    private static let keys = Section(
-        name: "keys",
-        documentation:
-            "The root key: 32 bytes that open everything else. Keep a copy somewhere else:\n"
-            + "without it the data cannot be read by anybody, ever.",
-        settings: [
-            .choice(
-                "keys.provider",
-                \.keys.provider,
-                "file: read `path`; exec: run `command` and read its output; env: read the\n"
-                    + "environment variable `variable`."
-            ),
-            .text("keys.path", \.keys.path, "For provider file. Mode 0600."),
-            .texts(
-                "keys.command",
-                \.keys.command,
-                "For provider exec: a program and its arguments, run without a shell."
-            ),
-            .text("keys.variable", \.keys.variable, "For provider env."),
-            .flag(
-                "keys.require_separate_root_key",
-                \.keys.requireSeparateRootKey,
-                "Refuse to start when the key file is on the data's file system (E-KEY-003);\n"
-                    + "otherwise that is a warning: who steals the disk then has both."
-            ),
-            .integer(
-                "keys.rotation_days",
-                \.keys.rotationDays,
-                1...365,
-                "Age at which a new data-key epoch begins, without a restart."
-            ),
-        ]
-    )
-
-    private static let partitions = Section(
-        name: "partitions",
-        documentation: "Units of ordering and, in a cluster, of placement.",
-        settings: [
-            .integer(
-                "partitions.count",
-                \.partitions.count,
-                1...4_095,
-                "Fixed when the data folder is made; later starts must say the same."
-            )
         ]
     )
 
     private static let cluster = Section(
         name: "cluster",
-        documentation: "Several nodes together. One by itself needs nothing of it.",
+        documentation:
+            "Settings for clusters of several nodes. They have no effect on a single node.",
         settings: [
             .integer(
-                "cluster.out_of_touch_seconds",
+                "cluster.max_auth_staleness_seconds",
                 \.cluster.outOfTouchSeconds,
                 2...3_600,
-                "A node that has heard nothing of an account for so long lets nobody in with its\n"
-                    + "access tokens (503): they may have been logged out at another node."
+                """
+                How long a node continues to accept a user's access tokens after it loses contact
+                with the leader of that user's partition. After this time, the node responds with
+                HTTP 503, because the tokens might have been revoked on another node. A higher
+                value tolerates longer network failures, but a revoked token also remains usable
+                for longer on an isolated node.
+                """
             )
-        ]
-    )
-
-    private static let media = Section(
-        name: "media",
-        documentation: "Pictures and other files that people upload. Every node keeps all of them.",
-        settings: [
-            .bytes(
-                "media.upload_bytes",
-                \.media.uploadBytes,
-                1 << 20...1 << 40,
-                "Largest file; larger ones are answered 413 M_TOO_LARGE."
-            ),
-            .bytes(
-                "media.bytes_per_user",
-                \.media.bytesPerUser,
-                1 << 20...1 << 50,
-                "All files of one user together, and one file for each 64 KiB of it (100 at least);\n"
-                    + "more are answered 403 M_USER_LIMIT_EXCEEDED."
-            ),
-            .bytes(
-                "media.bytes",
-                \.media.bytes,
-                1 << 20...1 << 60,
-                "All files together; more are answered 503, as where the disk is nearly full."
-            ),
-            .integer(
-                "media.keep_days",
-                \.media.keepDays,
-                0...36_500,
-                "Older files are removed, but for pictures that people and rooms have now; 0 keeps all.\n"
-                    + "What was sent in encrypted rooms goes, too: nobody can tell who still needs it."
-            ),
-        ]
-    )
-
-    private static let storage = Section(
-        name: "storage",
-        documentation: "Memory and disk.",
-        settings: [
-            .bytes(
-                "storage.cache_bytes",
-                \.storage.cacheBytes,
-                1 << 20...1 << 40,
-                "Memory for blocks read from disk."
-            ),
-            .bytes(
-                "storage.log_write_buffer_bytes",
-                \.storage.logWriteBufferBytes,
-                1 << 20...1 << 34,
-                "Memory before the message log is written to tables."
-            ),
-            .bytes(
-                "storage.state_write_buffer_bytes",
-                \.storage.stateWriteBufferBytes,
-                1 << 20...1 << 34,
-                "The same for what is derived from the log."
-            ),
-            .bytes(
-                "storage.reserve_low_bytes",
-                \.storage.reserveLowBytes,
-                0...1 << 44,
-                "Below this much free space writes are refused (503), but for redactions,\n"
-                    + "logouts and others that give space or access back; reads go on, and\n"
-                    + "writes resume by themselves when there is room again."
-            ),
-            .bytes(
-                "storage.reserve_critical_bytes",
-                \.storage.reserveCriticalBytes,
-                0...1 << 44,
-                "Below this those are refused too."
-            ),
         ]
     )
 
     private static let passwords = Section(
         name: "passwords",
-        documentation: "Stored as Argon2id.",
+        documentation: """
+            The password policy and password hashing. Passwords are stored as Argon2id hashes.
+            """,
         settings: [
             .integer(
-                "passwords.characters_min",
+                "passwords.min_characters",
                 \.passwords.charactersMin,
                 1...128,
-                "Shortest password accepted for a new account or a change. The 10,000 commonest of 8\n"
-                    + "characters or more are refused whatever is said here."
+                """
+                The minimum length of a new or changed password. Regardless of this setting, the
+                server rejects the 10,000 most common passwords of 8 or more characters.
+                """
             ),
             .bytes(
-                "passwords.memory_bytes",
+                "passwords.argon2_memory_bytes",
                 \.passwords.memoryBytes,
                 8 << 20...1 << 30,
-                "Argon2id memory for each hash."
+                """
+                The memory that Argon2id uses to compute one hash. A higher value makes stolen
+                hashes harder to crack, but makes logins slower.
+                """
             ),
-            .integer("passwords.passes", \.passwords.passes, 1...64, "Argon2id passes."),
             .integer(
-                "passwords.concurrent_hashes",
+                "passwords.argon2_passes",
+                \.passwords.passes,
+                1...64,
+                """
+                The number of Argon2id iterations. A higher value makes stolen hashes harder to
+                crack, but makes logins slower.
+                """
+            ),
+            .integer(
+                "passwords.max_concurrent_hashes",
                 \.passwords.concurrentHashes,
                 1...64,
-                "Hashes computed at once; each takes a core and memory_bytes. One core is always left\n"
-                    + "for the rest of the server, if there are two."
+                """
+                The maximum number of password hashes that the node computes at the same time.
+                Each hash uses one CPU core and `argon2_memory_bytes` of memory. On a machine with
+                several cores, one core is always left for other work.
+                """
             ),
             .integer(
-                "passwords.waiting_hashes",
+                "passwords.max_queued_hashes",
                 \.passwords.waitingHashes,
                 1...100_000,
-                "Logins that may be under way; more are answered 503, and so are more than a quarter of\n"
-                    + "them from one address (IPv6: one /48)."
+                """
+                The maximum number of requests, such as logins, that can wait for a password hash.
+                One client address (for IPv6, one /48 network) can occupy at most a quarter of the
+                queue. Further requests fail with HTTP 503.
+                """
             ),
         ]
     )
 
     private static let calls = Section(
         name: "calls",
-        documentation: "Servers beside this one that carry voice and pictures.",
+        documentation: """
+            External services for voice and video calls. Warbler does not relay calls itself.
+            """,
         settings: [
             .texts(
                 "calls.turn_uris",
                 \.calls.turnURIs,
-                "A TURN server such as coturn, for calls between two people behind firewalls:\n"
-                    + "[\"turn:turn.example.org:3478?transport=udp\"]"
+                """
+                The URIs of a TURN server, such as coturn, which relays one-to-one calls between
+                clients behind NAT or firewalls. A TURN server also requires the shared secret.
+                With an empty list, clients are offered no TURN server.
+                Example: ["turn:turn.example.org:3478?transport=udp"]
+                """
             ),
             .secret(
-                "calls.turn_secret",
+                "calls.turn_shared_secret",
                 \.calls.turnSecret,
-                "Its `static-auth-secret`. Better kept in a file of its own:"
+                """
+                The secret from which the server derives temporary TURN credentials. It must equal
+                `static-auth-secret` in the coturn configuration. Prefer
+                `turn_shared_secret_file`, which keeps the secret out of this file.
+                """
             ),
             .optionalText(
-                "calls.turn_secret_file",
+                "calls.turn_shared_secret_file",
                 \.calls.turnSecretFile,
-                "A file whose first line is the secret, readable by its owner only."
+                """
+                A file whose first line is the TURN shared secret. The file must be accessible
+                only to its owner (mode 0600). Do not set both this setting and
+                `turn_shared_secret`.
+                """
             ),
             .integer(
-                "calls.turn_credential_seconds",
+                "calls.turn_user_lifetime_seconds",
                 \.calls.turnCredentialSeconds,
                 60...604_800,
-                "How long somebody may use it before their client asks again."
+                "The lifetime of the TURN credentials that the server issues to a client."
             ),
             .optionalText(
                 "calls.livekit_service_url",
                 \.calls.livekitServiceURL,
-                "Where Element's calls meet: the address of lk-jwt-service beside a LiveKit server.\n"
-                    + "It asks this server who somebody is.",
+                """
+                The URL of the LiveKit authorization service (lk-jwt-service) that Element Call
+                uses, without a trailing slash. That service contacts this server to verify the
+                identity of users. With null, no such service is advertised to clients.
+                """,
                 check: checkBaseURL
             ),
         ]
@@ -405,43 +418,62 @@ package enum ConfigurationSchema {
 
     private static let logging = Section(
         name: "logging",
-        documentation: "One line for each thing worth knowing.",
+        documentation: "The diagnostic log of the server process. For the audit log, see `audit`.",
         settings: [
-            .choice("logging.format", \.logging.format, "text or json (one object per line)."),
+            .choice(
+                "logging.format",
+                \.logging.format,
+                "The log format: text, or json (one JSON object per line)."
+            ),
             .choice(
                 "logging.level",
                 \.logging.level,
-                "trace, debug, info, notice, warning, error or critical."
+                """
+                The lowest severity that is logged: trace, debug, info, notice, warning, error or
+                critical. SIGHUP applies a change without a restart.
+                """
             ),
             .optionalText(
                 "logging.file",
                 \.logging.file,
-                "Appended to; null writes to standard error."
+                """
+                The file to which the log is appended. SIGHUP reopens the file for log rotation.
+                With null, the log is written to standard error.
+                """
             ),
         ]
     )
 
     private static let metrics = Section(
         name: "metrics",
-        documentation: "GET /metrics in the OpenMetrics text format.",
+        documentation: "Prometheus metrics, served at /metrics on the client listeners.",
         settings: [
             .choice(
                 "metrics.serve",
                 \.metrics.serve,
-                "off, loopback (requests from this machine only), or everyone."
+                """
+                The clients that can read /metrics. The endpoint has no authentication.
+                  off: The endpoint is disabled.
+                  loopback: Only clients on this machine.
+                  everyone: Any client that the IP rules allow.
+                """
             )
         ]
     )
 
     private static let admin = Section(
         name: "admin",
-        documentation: "The local socket that the `warbler` command talks to.",
+        documentation: "Local administration with the `warbler` command.",
         settings: [
             .optionalText(
                 "admin.socket_path",
                 \.admin.socketPath,
-                "null puts admin.sock into the data folder. Only the server's own user and\n"
-                    + "root are answered."
+                """
+                The path of the Unix socket to which the `warbler` command connects, at most 107
+                bytes long. With null, the socket is admin.sock in the data directory. The server
+                accepts connections only from root and from the operating system user that runs
+                the server.
+                """
             )
         ]
     )
@@ -487,7 +519,7 @@ private func checkBaseURL(_ url: String) throws(SettingProblem) {
         !url.contains(" "), url.contains("://"), !url.hasSuffix("://")
     else {
         throw SettingProblem(
-            message: "must be a URL such as https://chat.example.org, without a slash at the end"
+            message: "must be a URL such as https://chat.example.org, without a trailing slash"
         )
     }
 }

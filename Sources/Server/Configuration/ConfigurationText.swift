@@ -1,5 +1,5 @@
 extension Configuration {
-    /// The commented file that `warblerd --print-default-configuration` prints. Reading it back
+    /// The commented file that `warblerd --print-default-config` prints. Reading it back
     /// gives the defaults.
     package static var defaultText: String { Configuration().text(commented: true) }
 
@@ -20,11 +20,20 @@ extension Configuration {
         if commented {
             lines += ListSection.comment(
                 """
-                Configuration of a Warbler node. Every value shown is the default: keep only what
-                you change, if you like. Any key can also be set by an environment variable:
-                WARBLER_SECTION__KEY, such as WARBLER_SERVER__NAME or WARBLER_LISTEN__0__PORT.
-                Sizes may be written as 65536, 64 KiB, 1 MiB or 2 GiB.
-                Check a change with: warbler config check --config FILE
+                Warbler configuration file (YAML).
+
+                A setting that you omit keeps its default value. All defaults are listed by
+                `warblerd --print-default-config`. The value null means "not set". Sizes
+                are written in bytes (65536) or with a unit (64 KiB, 1 MiB, 2 GiB). Relative paths
+                are resolved from the directory that contains this file.
+
+                An environment variable of the form WARBLER_SECTION__KEY (with two underscores)
+                overrides this file, for example WARBLER_SERVER__NAME or WARBLER_LISTEN__0__PORT.
+                The option `warblerd --set section.key=VALUE` overrides both.
+
+                After you edit this file, validate it with `warbler config check FILE` and restart
+                the node. Only `logging.level` can be changed without a restart. In a cluster, use
+                the same policies and limits on every node.
                 """,
                 indent: ""
             )

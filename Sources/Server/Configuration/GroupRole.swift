@@ -16,8 +16,8 @@ extension Configuration {
         }
 
         static func problem(_ text: String, form: String) -> String {
-            "`roles` holds \"\(text)\", which is not ROLE=\(form) with one of \(roles.joined(separator: ", ")): "
-                + "no group makes an owner"
+            "`roles` contains the invalid item \"\(text)\". Use the form ROLE=\(form), where ROLE is "
+                + "one of \(roles.joined(separator: ", ")). A group cannot grant the owner role."
         }
     }
 }

@@ -2,8 +2,8 @@
 package struct ListSection: Sendable {
     package let name: String
     /// The section that it stands behind in the file.
-    let follows: String
-    let documentation: String
+    package let follows: String
+    package let documentation: String
     package let keys: [String]
     let isEmptyAllowed: Bool
     let count: @Sendable (Configuration) -> Int
@@ -12,7 +12,12 @@ package struct ListSection: Sendable {
     /// Of the entry with this number, the key with this one.
     let apply: @Sendable (inout Configuration, Int, Int, RawValue) throws(SettingProblem) -> Void
     let show: @Sendable (Configuration, Int, Int) -> String
-    private let keyDocumentation: [String]
+    /// The description of each key, in the order of `keys`.
+    package let keyDocumentation: [String]
+    /// The default of each key as YAML, in the order of `keys`.
+    package let defaultValues: [String]
+    /// The default value of each key, as YAML.
+    private let keyDefaults: [String]
 
     init<Entry: Sendable>(
         _ name: String,
@@ -29,6 +34,8 @@ package struct ListSection: Sendable {
         self.isEmptyAllowed = isEmptyAllowed
         keys = settings.map(\.path)
         keyDocumentation = settings.map(\.documentation)
+        defaultValues = settings.map { $0.show(empty) }
+        keyDefaults = settings.map { $0.show(empty) }
         count = { $0[keyPath: field].count }
         clear = { $0[keyPath: field] = [] }
         append = { $0[keyPath: field].append(empty) }
@@ -44,10 +51,13 @@ package struct ListSection: Sendable {
         let count = count(configuration)
         guard count > 0 else {
             if commented {
-                lines += Self.comment("An entry has these keys:", indent: "")
-                for (key, documentation) in zip(keys, keyDocumentation) {
-                    let text = documentation.split(separator: "\n").joined(separator: "\n    ")
-                    lines += Self.comment("  \(key): \(text)", indent: "")
+                lines += Self.comment(
+                    "\nAn entry has these keys, shown with their defaults:",
+                    indent: ""
+                )
+                for key in keys.indices {
+                    lines += Self.comment(keyDocumentation[key], indent: "#    ")
+                    lines.append("#  \(key == 0 ? "-" : " ") \(keys[key]): \(keyDefaults[key])")
                 }
             }
             return lines + ["\(name): []"]
@@ -66,6 +76,6 @@ package struct ListSection: Sendable {
     static func comment(_ text: String, indent: String) -> [String] {
         guard !text.isEmpty else { return [] }
         return text.split(separator: "\n", omittingEmptySubsequences: false)
-            .map { "\(indent)# \($0)" }
+            .map { $0.isEmpty ? "\(indent)#" : "\(indent)# \($0)" }
     }
 }

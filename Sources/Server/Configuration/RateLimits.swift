@@ -26,64 +26,120 @@ extension Configuration {
         }
 
         static let kinds = [
-            Kind("message", 20, burst: 100, "Sending, redacting, setting state."),
-            Kind("join", 1, burst: 20, "Joining rooms."),
-            Kind("invite", 1, burst: 30, "Inviting."),
-            Kind("create_room", 0.2, burst: 10, "Creating rooms."),
+            Kind(
+                "message",
+                20,
+                burst: 100,
+                "Sending messages, redactions and state events."
+            ),
+            Kind(
+                "join",
+                1,
+                burst: 20,
+                "Joining rooms."
+            ),
+            Kind(
+                "invite",
+                1,
+                burst: 30,
+                "Inviting users to rooms."
+            ),
+            Kind(
+                "create_room",
+                0.2,
+                burst: 10,
+                "Creating rooms."
+            ),
             Kind(
                 "profile",
                 0.2,
                 burst: 10,
-                "Changing one's name or avatar, which is an event in every joined room."
+                """
+                Changing the display name or avatar. Each change creates an event in every room
+                that the user has joined.
+                """
             ),
             Kind(
                 "device_keys",
                 0.2,
                 burst: 30,
-                "Publishing other keys of one's devices, which every joined room hears of."
+                """
+                Publishing changed end-to-end encryption keys for the user's devices. Each change
+                is announced to every room that the user has joined.
+                """
             ),
             Kind(
                 "report",
                 0.01,
                 burst: 30,
-                "Reporting rooms and messages: each report waits for a person to read it."
+                "Reporting content to the moderators of the server."
             ),
-            Kind("registration", 0.2, burst: 5, "Registering, per address."),
-            Kind("login_per_address", 1, burst: 20, "Logging in, per address."),
+            Kind(
+                "registration",
+                0.2,
+                burst: 5,
+                "Registering accounts, per client address."
+            ),
+            Kind(
+                "login_per_address",
+                1,
+                burst: 20,
+                "Login attempts, per client address."
+            ),
             Kind(
                 "login_per_account",
                 0.2,
                 burst: 10,
-                "Logging in, per account and address together; and renewing tokens, per account."
+                """
+                Login attempts, per combination of account and client address. The same values
+                separately limit token refreshes, per account.
+                """
             ),
             Kind(
                 "failed_login",
                 0.1,
                 burst: 10,
-                "Wrong passwords, per account and address together."
+                "Failed logins, per combination of account and client address."
             ),
             Kind(
-                "stranger_login",
+                "unknown_network_login",
                 0.02,
                 burst: 10,
-                "Wrong passwords for one account from all addresses together that it never logged in\n"
-                    + "from. See limits.stranger_logins_per_user_per_day, too."
+                """
+                Failed logins for one account, summed over all networks from which the account has
+                never logged in. See also `limits.unknown_network_logins_per_user_per_day`.
+                """
             ),
             Kind(
                 "unknown_token",
                 5,
                 burst: 100,
-                "Requests with a token that is not known, per address."
+                "Requests with an invalid access token, per client address."
             ),
             Kind(
                 "typing",
                 1,
                 burst: 20,
-                "Saying that one types, which wakes everybody in the room."
+                "Sending typing notifications."
             ),
-            Kind("upload", 2, burst: 50, "Uploading files."),
-            Kind("download", 50, burst: 1_000, "Downloading files, and pictures of people."),
-            Kind("other", 50, burst: 200, "Every other request."),
+            Kind(
+                "upload",
+                2,
+                burst: 50,
+                "Uploading media."
+            ),
+            Kind(
+                "download",
+                50,
+                burst: 1_000,
+                "Downloading media, including thumbnails and avatars."
+            ),
+            Kind(
+                "other",
+                50,
+                burst: 200,
+                "All requests that no other rate limit covers."
+            ),
         ]
 
         private var rates = Dictionary(

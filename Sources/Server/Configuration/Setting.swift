@@ -7,10 +7,10 @@ enum RawValue: Sendable, Equatable {
 
     var kind: String {
         switch self {
-        case .null: "nothing"
+        case .null: "null"
         case .scalar(let text): "\"\(text)\""
         case .list: "a list"
-        case .mapping: "a group of keys"
+        case .mapping: "a mapping"
         }
     }
 }
@@ -37,9 +37,9 @@ package struct Setting<Root: Sendable>: Sendable {
         _ documentation: String
     ) -> Setting {
         Setting(path: path, documentation: documentation) { root, raw throws(SettingProblem) in
-            let text = try scalar(raw, wanted: "a whole number")
+            let text = try scalar(raw, wanted: "an integer")
             guard let number = Int(text.filter { $0 != "_" }) else {
-                throw SettingProblem(message: "must be a whole number, not \"\(text)\"")
+                throw SettingProblem(message: "must be an integer, not \"\(text)\"")
             }
             root[keyPath: field] = try checked(number, range) { String($0) }
         } show: {
@@ -103,7 +103,7 @@ package struct Setting<Root: Sendable>: Sendable {
         check: @escaping @Sendable (String) throws(SettingProblem) -> Void = { _ in }
     ) -> Setting {
         Setting(path: path, documentation: documentation) { root, raw throws(SettingProblem) in
-            let text = try scalar(raw, wanted: "text")
+            let text = try scalar(raw, wanted: "a string")
             guard !text.isEmpty else { throw SettingProblem(message: "must not be empty") }
             try check(text)
             root[keyPath: field] = text
@@ -123,7 +123,7 @@ package struct Setting<Root: Sendable>: Sendable {
                 root[keyPath: field] = nil
                 return
             }
-            let text = try scalar(raw, wanted: "text")
+            let text = try scalar(raw, wanted: "a string")
             guard !text.isEmpty else { throw SettingProblem(message: "must not be empty") }
             try check(text)
             root[keyPath: field] = text
@@ -143,7 +143,7 @@ package struct Setting<Root: Sendable>: Sendable {
                 root[keyPath: field] = nil
                 return
             }
-            let text = try scalar(raw, wanted: "text")
+            let text = try scalar(raw, wanted: "a string")
             guard !text.isEmpty else { throw SettingProblem(message: "must not be empty") }
             root[keyPath: field] = Secret(text)
         } show: {
@@ -195,14 +195,15 @@ package struct Setting<Root: Sendable>: Sendable {
             for text in try scalars(raw) {
                 guard let range = AddressRange(text) else {
                     throw SettingProblem(
-                        message: "holds \"\(text)\", which is no IP address or ADDRESS/BITS range"
+                        message:
+                            "contains \"\(text)\", which is not a valid IP address or CIDR range"
                     )
                 }
                 guard !range.hasHostBits else {
                     throw SettingProblem(
                         message:
-                            "contains \"\(text)\", which has bits set beyond its prefix. Write "
-                            + "the network's address, or omit the prefix for a single host."
+                            "contains \"\(text)\", which has host bits set. Use the network "
+                            + "address, or omit the prefix length to specify a single host."
                     )
                 }
                 ranges.append(range)
@@ -230,9 +231,9 @@ private func scalars(_ raw: RawValue) throws(SettingProblem) -> [String] {
         return text.split(separator: ",").map { trimmed($0) }.filter { !$0.isEmpty }
     case .list(let items):
         var texts: [String] = []
-        for item in items { texts.append(try scalar(item, wanted: "a list of texts")) }
+        for item in items { texts.append(try scalar(item, wanted: "a list of strings")) }
         return texts
-    case .mapping: throw SettingProblem(message: "must be a list, not a group of keys")
+    case .mapping: throw SettingProblem(message: "must be a list, not a mapping")
     }
 }
 

@@ -29,7 +29,7 @@ package final class TLSOutlet: Sendable {
     package init(_ settings: Settings) throws {
         for case let file? in [settings.authorityFile, settings.identityFile]
         where access(file, R_OK) != 0 {
-            throw EgressFailure.unreachable("\(file) cannot be read")
+            throw EgressFailure.unreachable("cannot read \(file)")
         }
         var tls = TLSConfiguration.makeClientConfiguration()
         tls.minimumTLSVersion = .tlsv12
@@ -72,7 +72,7 @@ package final class TLSOutlet: Sendable {
         // Behind whatever is closing it.
         try? channel.eventLoop.submit {}.wait()
         return failure.error.withLock { $0 }
-            ?? EgressFailure.unreachable("the connection has ended")
+            ?? EgressFailure.unreachable("the connection was closed")
     }
 }
 

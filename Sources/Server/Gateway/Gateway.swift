@@ -472,15 +472,20 @@ package final class Gateway: Sendable {
         case HTTPFault.tooManyCombiningMarks:
             return .invalidParam("The form contains \(CombiningMarks.violation)")
         // Nobody is there to read it.
-        case is IncomingBody.Lost: return .unavailable("the request did not come through")
+        case is IncomingBody.Lost:
+            return .unavailable("The request could not be processed. Try again.")
         case is MediaLibrary.NotKept:
-            return .unavailable("too few servers are there to keep this: try again")
+            return .unavailable(
+                "Too few server nodes are available to store this request. Try again."
+            )
         case let error as BlobError where error.cause == .noSpace: return .storageFull
         case is PasswordHasher.Overloaded: return .overloaded
         case let problem as DirectoryProblem: return problem.refusal
         case NodeError.outOfService(_): return .outOfService
         case NodeError.unconfirmed:
-            return .unavailable("no leader said in time what is the latest")
+            return .unavailable(
+                "The server timed out while confirming that its data is up to date. Try again."
+            )
         case let error as StoreError where error.code == .withheld: return .outOfService
         default:
             report(error, template)

@@ -41,7 +41,7 @@ package final class HTTPServer: Sendable {
         logger: Logger
     ) throws {
         guard tls != nil || !listeners.contains(where: \.isTLS) else {
-            throw TLSError(description: "a TLS listener needs a certificate")
+            throw TLSError(description: "a TLS listener requires a certificate")
         }
         certificates = try tls.map { try TLSCertificates($0) }
         var settings = settings

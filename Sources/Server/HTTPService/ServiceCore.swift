@@ -140,8 +140,11 @@ final class ServiceCore: Sendable {
             !isProxyNamed.exchange(true, ordering: .relaxed)
         else { return }
         logger.warning(
-            "a client says that it forwards others, and is not believed: if it is your proxy, name it in network.trusted_proxies",
-            metadata: ["address": "\(peer)"]
+            "ignoring forwarded client address from untrusted peer",
+            metadata: [
+                "address": "\(peer)",
+                "hint": "If this address is your reverse proxy, add it to network.trusted_proxies.",
+            ]
         )
     }
 
@@ -152,7 +155,7 @@ final class ServiceCore: Sendable {
             refusedAt.compareExchange(expected: last, desired: now, ordering: .relaxed).exchanged
         else { return }
         logger.warning(
-            "connections are refused, because there are too many",
+            "connection limit reached; rejecting connections",
             metadata: ["address": "\(address)", "limit": "\(limit.rawValue)"]
         )
     }
@@ -207,7 +210,10 @@ final class ServiceCore: Sendable {
     }
 
     func noteUnanswered(_ template: String) {
-        logger.error("a handler dropped its request", metadata: ["route": "\(template)"])
+        logger.error(
+            "request handler finished without a response",
+            metadata: ["route": "\(template)"]
+        )
     }
 }
 

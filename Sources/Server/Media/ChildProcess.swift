@@ -56,8 +56,8 @@ package enum ChildProcess {
             throw Failure(
                 hasGivenUp: signal == 0,
                 description: signal == 0
-                    ? "it ended with status \(status >> 8 & 0xff)"
-                    : "it was ended by signal \(signal)"
+                    ? "the program exited with status \(status >> 8 & 0xff)"
+                    : "the program was terminated by signal \(signal)"
             )
         }
         return bytes
@@ -126,7 +126,7 @@ package enum ChildProcess {
             guard count > 0 else { continue }
             printed += buffer[..<count]
             guard printed.count <= bytesMax else {
-                throw Failure(description: "it prints too much")
+                throw Failure(description: "the program exceeded its output limit")
             }
         }
     }

@@ -1,123 +1,219 @@
 extension ErrorCatalogue {
+    /// Errors about the root key, the key rings and file encryption.
     static let keys: [Entry] = [
         Entry(
-            "E-KEY-001",
+            "E-KEY-UNREADABLE",
             "The root key cannot be read",
             exit: 78,
-            "The file, command or variable named under `keys` is missing or unreadable. Nothing "
-                + "was opened and nothing was changed.",
-            "Put the key back where `keys.path`, `keys.command` or `keys.variable` says, or "
-                + "correct the configuration. Without the key the data cannot be read."
+            """
+            The file or environment variable that should contain the root key is missing or \
+            unreadable, or the key provider returned something that is not a 32-byte key. The \
+            node cannot decrypt its data without the root key. No data was changed.
+            """,
+            """
+            Run `warbler config show` and check `keys.provider` together with `keys.path`, \
+            `keys.command` or `keys.variable`. Correct the setting, or restore the root key from \
+            your copy, and start the node. Do not generate a new key, because it cannot decrypt \
+            the existing data. If the key is lost, replace the node \
+            (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            (Specs/HowTo/DisasterRecovery.md).
+            """
         ),
         Entry(
-            "E-KEY-002",
-            "The root key file can be read by others",
+            "E-KEY-PERMISSIONS",
+            "The root key file has unsafe permissions",
             exit: 78,
-            "Its mode or its owner lets other users read it, so the server refuses it.",
-            "chmod 600 FILE, and chown it to the user that runs warblerd. If others may have "
-                + "read it, rotate: warbler keys rotate."
+            """
+            The root key file is accessible to its group or to other users, or its owner is \
+            neither root nor the user that runs the server. The node does not start with such a \
+            file.
+            """,
+            """
+            Run `chmod 600 FILE` and `chown USER FILE`, where FILE is the value of `keys.path` \
+            and USER runs the server. Then start the node. If another user may have read the key, \
+            see Specs/HowTo/RotateKeys.md.
+            """
         ),
         Entry(
-            "E-KEY-003",
-            "The root key lies on the data's file system",
+            "E-KEY-SAME-FILESYSTEM",
+            "The root key is on the same file system as the data",
             exit: 78,
-            "Whoever takes the disk takes the key with it. A warning, unless "
-                + "`keys.require_separate_root_key` is set: then the server refuses to start.",
-            "Move the key to another file system, or let `keys.provider: exec` fetch it."
+            """
+            An attacker who obtains the disk has both the encrypted data and the key that \
+            decrypts it. By default this is only a warning. The node refuses to start only if \
+            `keys.require_separate_root_key` is true.
+            """,
+            """
+            Move the key file to another file system and update `keys.path`. Alternatively, set \
+            `keys.provider` to `exec` and set `keys.command` to a command that fetches the key \
+            from a secret manager. Then restart the node. See Specs/HowTo/HardenServer.md.
+            """
         ),
         Entry(
-            "E-KEY-010",
-            "The root key is the wrong one",
+            "E-KEY-MISMATCH",
+            "The root key does not match the data directory",
             exit: 78,
-            "The key ring does not open with it. The data is untouched; the message names the "
-                + "key ring and the fingerprints of the slots it has.",
-            "Give the server the key this data folder was made with; look for the copy that was "
-                + "kept elsewhere."
+            """
+            The configured root key cannot decrypt the key ring. The message shows the \
+            fingerprint of the configured key and the fingerprints that the key ring accepts. If \
+            the message names a database file instead, that file was modified or was encrypted \
+            with another key. No data was changed.
+            """,
+            """
+            Configure the root key with which this data directory was created (`keys.path`, \
+            `keys.command` or `keys.variable`), and start the node. If that key is lost, replace \
+            the node (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            (Specs/HowTo/DisasterRecovery.md).
+            """
         ),
         Entry(
-            "E-KEY-011",
-            "The key ring is damaged",
-            exit: 78,
-            "Neither the file named in the message nor its .prev can be read whole.",
-            "Restore that file from a copy of the data folder. Check the disk."
-        ),
-        Entry(
-            "E-KEY-012",
-            "The key ring is an old copy",
-            exit: 78,
-            "Its generation is below the one this node has already used: files may exist that it "
-                + "has no key for.",
-            "Restore the newest one; do not put old copies over it."
-        ),
-        Entry(
-            "E-KEY-013",
-            "There is no key ring where one is expected, or one where none is",
-            exit: 78,
-            "The data folder and its key rings do not belong together: one of them was moved, or "
-                + "a first start was interrupted.",
-            "Put KEYRING and CLUSTER-KEYRING back beside their data; do not let new ones be made "
-                + "for old data."
-        ),
-        Entry(
-            "E-KEY-014",
-            "The key ring does not allow this change now",
-            "Such as ending a root-key rotation that was never begun.",
-            "See `warbler keys status` for where a rotation stands."
-        ),
-        Entry(
-            "E-KEY-015",
-            "The files of the key ring cannot be used",
-            exit: 78,
-            "They cannot be read, written or locked; another process may hold them.",
-            "Check the owner and mode of the data folder, and that no second warblerd runs."
-        ),
-        Entry(
-            "E-KEY-016",
-            "The cluster's key ring is another cluster's",
-            exit: 78,
-            "CLUSTER-KEYRING names another cluster than the first record of the log: one of them "
-                + "was put there from somewhere else. Nothing was changed.",
-            "Restore the CLUSTER-KEYRING that belongs to this data folder."
-        ),
-        Entry(
-            "E-KEY-020",
-            "A file or key was written under an unknown key epoch",
-            exit: 78,
-            "The node's key ring has no data key for the file, or the cluster's no wrap key for "
-                + "the server's own keys, so what lies under it cannot be used.",
-            "Restore the newest KEYRING or CLUSTER-KEYRING, or the data from the same moment."
-        ),
-        Entry(
-            "E-KEY-021",
-            "A plaintext file lies in an encrypted store",
-            exit: 78,
-            "Somebody or something put a file there that the server did not write. It is never "
-                + "assumed to be meant.",
-            "Find out where the file named in the message comes from and move it away."
-        ),
-        Entry(
-            "E-KEY-030",
-            "The key provider did not answer",
+            "E-KEY-PROVIDER",
+            "The command that provides the root key failed",
             exit: 75,
-            "The command or service that holds the root key failed or timed out, also when "
-                + "tried again.",
-            "Run the configured command by hand as the server's user; start again when it works."
+            """
+            The command in `keys.command` failed or timed out, and the retries failed too. The \
+            node cannot start without the root key. No data was changed.
+            """,
+            """
+            Run the command manually as the user that runs the server, and correct the error that \
+            it reports. The command prints the root key, so redirect its output to /dev/null. \
+            Then start the node with `Deploy/run`.
+            """
         ),
         Entry(
-            "E-KEY-050",
-            "A content key is missing",
-            "A room's or user's key is absent although it was never destroyed. Requests that "
-                + "need it are answered 503; other rooms are not touched.",
-            "Run `warbler log verify`; restore the key partition from a backup if it is damaged."
+            "E-KEY-UNKNOWN-EPOCH",
+            "The key ring lacks a key that the data requires",
+            exit: 78,
+            """
+            Each key in a key ring has a version number, which is called its epoch. A file or a \
+            stored key was encrypted with an epoch that the key ring does not contain. Usually \
+            the key ring was restored from an older copy than the rest of the data directory.
+            """,
+            """
+            Restore the newest copies of `keys/KEYRING` and `keys/CLUSTER-KEYRING` in the data \
+            directory, and start the node. If you have no newer copies, replace the node \
+            (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            (Specs/HowTo/DisasterRecovery.md).
+            """
         ),
         Entry(
-            "E-KEY-051",
-            "Destroyed keys are not unrecoverable yet",
-            "A room's or user's key is destroyed and nothing it sealed is served, but older bytes "
-                + "on the disk could still be unwrapped with the key ring: the work that ends this "
-                + "failed and is tried again.",
-            "Read the reason in the log: usually the key ring's folder, or a key that does not "
-                + "open. `warbler keys status` tells when it is complete."
+            "E-KEY-PLAINTEXT-FILE",
+            "An encrypted database contains an unencrypted file",
+            exit: 78,
+            """
+            The node encrypts every database file that it writes, so another program or a user \
+            created the file that the message names. The node does not read unencrypted database \
+            files.
+            """,
+            """
+            Find out where the file came from. Move it out of the data directory, and start the \
+            node with `Deploy/run`.
+            """
+        ),
+        Entry(
+            "E-KEY-ERASURE-PENDING",
+            "Key erasure is not complete",
+            """
+            The key of a room or user was destroyed, and the server no longer returns the content \
+            that this key encrypted. However, the step that makes old copies of the key on disk \
+            unrecoverable has failed. The node retries that step automatically.
+            """,
+            """
+            Correct the error in the `reason` field of the log message. Usually the `keys` \
+            directory in the data directory is full or not writable. Run `warbler keys status` to \
+            see when the erasure is complete. See Specs/HowTo/EraseUserData.md.
+            """
+        ),
+        Entry(
+            "E-KEYRING-CORRUPT",
+            "A key ring is corrupt",
+            exit: 78,
+            """
+            A key ring is a file that holds encryption keys. The key ring that the message names \
+            is corrupt, and its previous version (the file ending in .prev) cannot be used \
+            either. The node cannot decrypt its data.
+            """,
+            """
+            Check the disk with `dmesg` and `smartctl`. Restore the file from a recent copy of \
+            the `keys` directory in this node's data directory. If you have no copy, replace the \
+            node (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            (Specs/HowTo/DisasterRecovery.md).
+            """
+        ),
+        Entry(
+            "E-KEYRING-ROLLBACK",
+            "A key ring was replaced by an older version",
+            exit: 78,
+            """
+            The key ring on disk is older than the version that the node has already used. It may \
+            lack the keys of recently written files, so the node does not use it.
+            """,
+            """
+            Restore the newest copy of the key ring that the message names. Key rings are in the \
+            `keys` directory in the data directory. If you have no newer copy, replace the node \
+            (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            (Specs/HowTo/DisasterRecovery.md).
+            """
+        ),
+        Entry(
+            "E-KEYRING-MISSING",
+            "A key ring is missing",
+            exit: 78,
+            """
+            The data directory contains data but lacks a key ring, so the data cannot be \
+            decrypted. The node also reports this code if it must create a key ring and finds \
+            that one already exists. In both cases, files were probably moved or only partly \
+            copied.
+            """,
+            """
+            Restore `keys/KEYRING` and `keys/CLUSTER-KEYRING` from a copy of this node's data \
+            directory. A new key ring cannot decrypt existing data. If you have no copy, replace \
+            the node (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            (Specs/HowTo/DisasterRecovery.md).
+            """
+        ),
+        Entry(
+            "E-KEYRING-STATE",
+            "The key ring cannot be changed in its current state",
+            """
+            A change to a key ring was rejected, and the message gives the reason. For example, a \
+            key rotation fails if the key ring is full and every key in it still encrypts some \
+            file.
+            """,
+            """
+            Run `warbler keys status` to see which keys are in use. If the key ring is full, \
+            delete the directories `log-damaged-*` and `*-before-loss-*` from the data directory \
+            when you no longer need them, and run `warbler keys rotate`. See \
+            Specs/HowTo/RotateKeys.md.
+            """
+        ),
+        Entry(
+            "E-KEYRING-IO",
+            "A key ring cannot be read, written or locked",
+            exit: 78,
+            """
+            The operating system returned an error for a file in the `keys` directory in the data \
+            directory. The message contains the error.
+            """,
+            """
+            Check with `ls -la` that the directory and its files belong to the user that runs the \
+            server. Check with `df -h` that the file system has free space. Make sure that no \
+            second `warblerd` uses the data directory, and start the node.
+            """
+        ),
+        Entry(
+            "E-KEYRING-WRONG-CLUSTER",
+            "The cluster key ring belongs to another cluster",
+            exit: 78,
+            """
+            The cluster ID in `keys/CLUSTER-KEYRING` differs from the cluster ID in the Raft log. \
+            One of the two was copied from another installation. No data was changed.
+            """,
+            """
+            Restore `keys/CLUSTER-KEYRING` from a copy of this node's data directory. If you have \
+            no copy, replace the node (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            (Specs/HowTo/DisasterRecovery.md).
+            """
         ),
     ]
 }

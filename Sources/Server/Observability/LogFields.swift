@@ -5,9 +5,12 @@ package import Logging
 ///
 /// Never: message bodies, room or display names, account data, passwords, tokens, query strings.
 package enum LogKey: String, Sendable, CaseIterable {
-    case address, bytes, code, command, count, duration, epoch, file, from, index, level, limit
+    case address, bytes, code, command, count, epoch, file, from, index, level, limit
     case method, name, node, partition, pid, port, reason, records, replica, request, role, route
-    case source, state, status, term, to, version
+    case source, state, status, target, term, to, version
+    case duration = "duration_ms"
+    case notBefore = "not_before"
+    case notAfter = "not_after"
     /// A user ID in clear text. Only the watchdog logs it, so that the operator can lock the account.
     case account
     /// Written as a pseudonym: equal values look alike within one run of the process.

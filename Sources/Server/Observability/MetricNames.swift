@@ -1,8 +1,11 @@
-/// Every metric of the server: its name, its labels and what it says. OpenMetrics base units:
-/// seconds and bytes. A counter's sample gets `_total` when it is written.
+/// The definition of a Prometheus metric: its name, type, labels and help text.
+///
+/// Names follow https://prometheus.io/docs/practices/naming/: they use base units, and the name of
+/// a counter ends in `_total`.
 package struct MetricName: Sendable {
     package enum Kind: String, Sendable { case counter, gauge, histogram }
 
+    /// The complete name, as it appears in `/metrics`.
     package let name: String
     package let kind: Kind
     package let help: String
@@ -17,7 +20,7 @@ package struct MetricName: Sendable {
         buckets: [Double] = [],
         _ help: String
     ) {
-        self.name = "warbler_" + name
+        self.name = name
         self.kind = kind
         self.help = help
         self.labels = labels
@@ -36,226 +39,242 @@ extension MetricName {
 
     package static let buildInfo = MetricName(
         .gauge,
-        "build_info",
+        "warbler_build_info",
         labels: ["version"],
-        "1, labelled with the version."
+        "Always 1. The version label contains the Warbler version."
     )
     package static let startTime = MetricName(
         .gauge,
         "process_start_time_seconds",
-        "Start of the process, seconds since 1970."
+        "Start time of the process, in seconds since the Unix epoch."
     )
     package static let residentBytes = MetricName(
         .gauge,
         "process_resident_memory_bytes",
-        "Memory of the process that is in RAM."
+        "Resident memory size of the process, in bytes."
     )
     package static let cpuSeconds = MetricName(
-        .gauge,
-        "process_cpu_seconds",
-        "User and system CPU time spent so far."
+        .counter,
+        "process_cpu_seconds_total",
+        "User and system CPU time that the process has used, in seconds."
     )
     package static let openFiles = MetricName(
         .gauge,
         "process_open_fds",
-        "Open file descriptors."
+        "Number of open file descriptors."
     )
     package static let ready = MetricName(
         .gauge,
-        "ready",
-        "1 when /readyz answers 200."
+        "warbler_ready",
+        "1 if the node is ready to serve clients (/readyz returns 200), otherwise 0."
     )
 
-    // MARK: HTTP
+    // MARK: Clients
 
     package static let httpRequests = MetricName(
         .counter,
-        "http_requests",
+        "warbler_http_requests_total",
         labels: ["method", "route", "status"],
-        "Requests answered, by route template."
+        "Number of completed HTTP requests, by method, route template and status code."
     )
-    package static let httpSeconds = MetricName(
+    package static let httpRequestDuration = MetricName(
         .histogram,
-        "http_request_seconds",
+        "warbler_http_request_duration_seconds",
         labels: ["route"],
         buckets: secondsBuckets,
-        "From the whole head of a request to its answer; /sync, which waits, is left out."
+        "Time from the receipt of the request headers to the response, in seconds. Sync "
+            + "requests are excluded because they use long polling."
     )
     package static let httpConnections = MetricName(
         .gauge,
-        "http_connections",
-        "Open client connections."
+        "warbler_http_connections",
+        "Number of open client connections."
     )
     package static let httpRefusedConnections = MetricName(
         .counter,
-        "http_connections_refused",
-        "Connections closed at once, because there were too many."
+        "warbler_http_connections_refused_total",
+        "Number of client connections that were rejected because a connection limit was "
+            + "reached."
     )
-    package static let certificateEnd = MetricName(
+    package static let certificateExpiry = MetricName(
         .gauge,
-        "certificate_end_timestamp_seconds",
-        "When the certificate that clients are shown expires, seconds since 1970; 0 without TLS."
+        "warbler_certificate_expiry_timestamp_seconds",
+        "Expiry time of the TLS certificate that clients receive, in seconds since the Unix "
+            + "epoch. 0 if TLS is not configured."
     )
     package static let syncWaiters = MetricName(
         .gauge,
-        "sync_waiters",
-        "Requests that wait for something new."
+        "warbler_sync_requests_waiting",
+        "Number of long-polling sync requests that are waiting for new events."
     )
-
     package static let messagesDropped = MetricName(
         .counter,
-        "to_device_messages_dropped",
-        "Messages between devices that had to make room for newer ones: somebody floods a device."
+        "warbler_to_device_messages_dropped_total",
+        "Number of to-device messages that were discarded because the queue of the receiving "
+            + "device was full. An increase can mean that a sender is flooding a device."
     )
     package static let pushRequests = MetricName(
         .counter,
-        "push_requests",
-        "Requests to push gateways."
+        "warbler_push_requests_total",
+        "Number of requests sent to push gateways."
     )
     package static let pushFailures = MetricName(
         .counter,
-        "push_failures",
-        "Requests to push gateways that were not answered as they should."
+        "warbler_push_failures_total",
+        "Number of requests to push gateways that failed."
     )
 
-    // MARK: The log
+    // MARK: Raft log
 
     package static let logSyncs = MetricName(
         .counter,
-        "log_syncs",
-        "Synced writes of the message log."
+        "warbler_log_syncs_total",
+        "Number of synchronous writes of the Raft log to disk. One write can contain many log "
+            + "entries."
     )
     package static let logEntries = MetricName(
         .counter,
-        "log_entries",
-        "Records appended to the message log since the start."
+        "warbler_log_entries_total",
+        "Number of entries appended to the Raft log on this node."
     )
     package static let logAppendedBytes = MetricName(
         .counter,
-        "log_appended_bytes",
-        "Bytes appended to the message log."
+        "warbler_log_appended_bytes_total",
+        "Number of bytes appended to the Raft log on this node."
     )
-    package static let replayEntriesLeft = MetricName(
+    package static let replayEntriesRemaining = MetricName(
         .gauge,
-        "replay_entries_left",
-        "Entries still to fold before the node is ready."
+        "warbler_replay_entries_remaining",
+        "Number of log entries that the node must still replay before it is ready."
     )
-    package static let partitionsOutOfService = MetricName(
+    package static let partitionsUnavailable = MetricName(
         .gauge,
-        "partitions_out_of_service",
-        "Partitions that are not served because what lies here of them is damaged."
+        "warbler_partitions_unavailable",
+        "Number of partitions that this node cannot serve because its copy is corrupt or "
+            + "unreadable."
     )
 
-    // MARK: The cluster
+    // MARK: Cluster
 
-    package static let auditNodesDiffering = MetricName(
+    package static let auditDivergentNodes = MetricName(
         .gauge,
-        "audit_nodes_differing",
-        "Nodes on whose disks the record was changed, as this one sees it."
+        "warbler_audit_divergent_nodes",
+        "Number of nodes whose copy of the audit log has diverged, as detected by this node. "
+            + "A value above 0 indicates tampering (E-AUDIT-DIVERGED)."
     )
     package static let peerUp = MetricName(
         .gauge,
-        "peer_up",
-        labels: ["node"],
-        "1 for another node that can be reached from here."
+        "warbler_peer_up",
+        labels: ["peer"],
+        "1 if this node can reach the peer, otherwise 0. The peer label is the ID of the "
+            + "other node."
     )
     package static let peerSentBytes = MetricName(
         .counter,
-        "peer_sent_bytes",
-        labels: ["node", "lane"],
-        "Bytes that left for another node, before they were encrypted."
+        "warbler_peer_sent_bytes_total",
+        labels: ["peer", "lane"],
+        "Number of bytes sent to the peer, measured before encryption. The lane label is the "
+            + "traffic class: liveness (heartbeats and votes), log (replication), requests "
+            + "(forwarded requests) or blobs (media files)."
     )
-    package static let peerWaitingBytes = MetricName(
+    package static let peerSendQueueBytes = MetricName(
         .gauge,
-        "peer_waiting_bytes",
-        labels: ["node", "lane"],
-        "Bytes that wait to leave for another node."
+        "warbler_peer_send_queue_bytes",
+        labels: ["peer", "lane"],
+        "Number of bytes that are queued for sending to the peer."
     )
     package static let peerDroppedMessages = MetricName(
         .counter,
-        "peer_dropped_messages",
-        labels: ["node", "lane"],
-        "Messages for another node that were dropped, because it could not be reached or too much waited."
+        "warbler_peer_dropped_messages_total",
+        labels: ["peer", "lane"],
+        "Number of messages to the peer that were dropped because the peer was unreachable or "
+            + "the send queue was full."
     )
-    package static let partitionLeads = MetricName(
+    package static let partitionIsLeader = MetricName(
         .gauge,
-        "partition_leads",
+        "warbler_partition_is_leader",
         labels: ["partition"],
-        "1 where this node leads the partition."
+        "1 if this node is the Raft leader of the partition, otherwise 0."
     )
     package static let partitionTerm = MetricName(
         .gauge,
-        "partition_term",
+        "warbler_partition_term",
         labels: ["partition"],
-        "Elections that the partition has had: it grows with each."
+        "Current Raft term of the partition. The term increases with each leader election."
     )
     package static let partitionCommitted = MetricName(
         .gauge,
-        "partition_committed_index",
+        "warbler_partition_committed_index",
         labels: ["partition"],
-        "The last record that this node knows to be committed."
+        "Index of the last log entry of the partition that this node knows to be committed."
     )
     package static let partitionApplied = MetricName(
         .gauge,
-        "partition_applied_index",
+        "warbler_partition_applied_index",
         labels: ["partition"],
-        "The last record in this node's rows."
+        "Index of the last log entry of the partition that this node has applied to its state "
+            + "store."
     )
 
     // MARK: Disk and keys
 
     package static let diskFreeBytes = MetricName(
         .gauge,
-        "disk_free_bytes",
-        "Free space where the data lies."
+        "warbler_disk_free_bytes",
+        "Available space on the file system that contains the data directory, in bytes."
     )
     package static let diskState = MetricName(
         .gauge,
-        "disk_state",
-        "0 enough space, 1 below the low reserve, 2 below the critical."
+        "warbler_disk_state",
+        "Disk space level: 0 if there is enough free space, 1 below "
+            + "storage.reserve_low_bytes, 2 below storage.reserve_critical_bytes."
     )
     package static let keyEpoch = MetricName(
         .gauge,
-        "key_epoch",
-        "Data-key epoch in use."
+        "warbler_data_key_epoch",
+        "Epoch (version number) of the data key that encrypts new files. The epoch increases "
+            + "with each key rotation."
     )
 
     // MARK: Backups
 
-    package static let backupGoesOn = MetricName(
+    package static let backupHealthy = MetricName(
         .gauge,
-        "backup_goes_on",
+        "warbler_backup_healthy",
         labels: ["target"],
-        "1 where the backup goes on, 0 where its target cannot be written to. One node of a cluster says it."
+        "1 if the continuous backup to the target is working, 0 if it has stalled. Only the "
+            + "node that uploads the backup exports this metric."
     )
     package static let backupDrillTime = MetricName(
         .gauge,
-        "backup_drill_timestamp_seconds",
+        "warbler_backup_drill_timestamp_seconds",
         labels: ["target"],
-        "When a backup was last restored for practice, seconds since 1970."
+        "Start time of the last restore drill for the target, in seconds since the Unix "
+            + "epoch."
     )
     package static let backupDrillSeconds = MetricName(
         .gauge,
-        "backup_drill_duration_seconds",
+        "warbler_backup_drill_duration_seconds",
         labels: ["target"],
-        "How long that took."
+        "Duration of the last restore drill for the target, in seconds."
     )
-    package static let backupDrillGood = MetricName(
+    package static let backupDrillSuccess = MetricName(
         .gauge,
-        "backup_drill_good",
+        "warbler_backup_drill_success",
         labels: ["target"],
-        "1 where it went well, 0 where something was wrong."
+        "1 if the last restore drill for the target succeeded, 0 if it failed."
     )
 
     package static let all: [MetricName] = [
         buildInfo, startTime, residentBytes, cpuSeconds, openFiles, ready,
-        httpRequests, httpSeconds, httpConnections, httpRefusedConnections, certificateEnd,
+        httpRequests, httpRequestDuration, httpConnections, httpRefusedConnections,
+        certificateExpiry,
         syncWaiters, messagesDropped, pushRequests, pushFailures,
-        logSyncs, logEntries, logAppendedBytes, replayEntriesLeft,
-        partitionsOutOfService,
-        auditNodesDiffering, peerUp, peerSentBytes, peerWaitingBytes, peerDroppedMessages,
-        partitionLeads, partitionTerm, partitionCommitted, partitionApplied,
+        logSyncs, logEntries, logAppendedBytes, replayEntriesRemaining,
+        partitionsUnavailable,
+        auditDivergentNodes, peerUp, peerSentBytes, peerSendQueueBytes, peerDroppedMessages,
+        partitionIsLeader, partitionTerm, partitionCommitted, partitionApplied,
         diskFreeBytes, diskState, keyEpoch,
-        backupGoesOn, backupDrillTime, backupDrillSeconds, backupDrillGood,
+        backupHealthy, backupDrillTime, backupDrillSeconds, backupDrillSuccess,
     ]
 }

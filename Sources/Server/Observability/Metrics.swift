@@ -29,7 +29,6 @@ package final class Metrics: Sendable {
         case gauge(Gauge)
         case histogram(Histogram)
         case reading(@Sendable () -> Double)
-        case counting(@Sendable () -> Int)
         case family(@Sendable () -> [Sample])
     }
 
@@ -81,12 +80,12 @@ package final class Metrics: Sendable {
     package func counter(
         _ name: MetricName,
         _ values: String...,
-        reading: @escaping @Sendable () -> Int
+        reading: @escaping @Sendable () -> Double
     ) {
         precondition(name.kind == .counter, "\(name.name) is no counter")
         precondition(values.count == name.labels.count, "\(name.name) takes other labels")
         state.withLock {
-            $0.instruments[Key(name: name.name, values: values)] = .counting(reading)
+            $0.instruments[Key(name: name.name, values: values)] = .reading(reading)
         }
     }
 
@@ -119,11 +118,10 @@ package final class Metrics: Sendable {
 
     // MARK: Reading
 
-    package static let contentType =
-        "application/openmetrics-text; version=1.0.0; charset=utf-8"
+    package static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
-    /// Everything in OpenMetrics text, families in the order of `MetricName.all`.
-    package func openMetricsText() -> String {
+    /// Returns all metrics in the Prometheus text format, in the order of `MetricName.all`.
+    package func prometheusText() -> String {
         let instruments = state.withLock(\.instruments)
         var byName: [String: [(values: [String], instrument: Instrument)]] = [:]
         for (key, instrument) in instruments {
@@ -132,15 +130,15 @@ package final class Metrics: Sendable {
         var text = ""
         for name in MetricName.all {
             guard let family = byName[name.name] else { continue }
+            text += "# HELP \(name.name) \(name.help)\n"
             text += "# TYPE \(name.name) \(name.kind.rawValue)\n"
-            text += "# HELP \(name.name) \(OpenMetrics.escaped(name.help))\n"
             for (values, instrument) in family.sorted(by: {
                 $0.values.lexicographicallyPrecedes($1.values)
             }) {
                 Self.write(name, values, instrument, to: &text)
             }
         }
-        return text + "# EOF\n"
+        return text
     }
 
     private static func write(
@@ -152,38 +150,35 @@ package final class Metrics: Sendable {
         let labels = Array(zip(name.labels, values))
         switch instrument {
         case .counter(let counter):
-            text += OpenMetrics.sample(name.name + "_total", labels, Double(counter.count))
+            text += TextFormat.sample(name.name, labels, Double(counter.count))
         case .gauge(let gauge):
-            text += OpenMetrics.sample(name.name, labels, gauge.value)
+            text += TextFormat.sample(name.name, labels, gauge.value)
         case .reading(let read):
-            text += OpenMetrics.sample(name.name, labels, read())
-        case .counting(let read):
-            text += OpenMetrics.sample(name.name + "_total", labels, Double(read()))
+            text += TextFormat.sample(name.name, labels, read())
         case .family(let read):
-            let suffix = name.kind == .counter ? "_total" : ""
             for one in read() {
                 let labels = Array(zip(name.labels, one.values))
-                text += OpenMetrics.sample(name.name + suffix, labels, one.value)
+                text += TextFormat.sample(name.name, labels, one.value)
             }
         case .histogram(let histogram):
             let snapshot = histogram.snapshot
             var running = 0
             for (bound, count) in zip(histogram.bounds + [.infinity], snapshot.counts) {
                 running += count
-                text += OpenMetrics.sample(
+                text += TextFormat.sample(
                     name.name + "_bucket",
-                    labels + [("le", OpenMetrics.number(bound))],
+                    labels + [("le", TextFormat.number(bound))],
                     Double(running)
                 )
             }
-            text += OpenMetrics.sample(name.name + "_count", labels, Double(running))
-            text += OpenMetrics.sample(name.name + "_sum", labels, snapshot.sum)
+            text += TextFormat.sample(name.name + "_count", labels, Double(running))
+            text += TextFormat.sample(name.name + "_sum", labels, snapshot.sum)
         }
     }
 }
 
-/// The text form of https://prometheus.io/docs/specs/om/open_metrics_spec/.
-private enum OpenMetrics {
+/// The Prometheus text format: https://prometheus.io/docs/instrumenting/exposition_formats/.
+private enum TextFormat {
     static func sample(_ name: String, _ labels: [(String, String)], _ value: Double) -> String {
         guard !labels.isEmpty else { return "\(name) \(number(value))\n" }
         let pairs = labels.map { "\($0.0)=\"\(escaped($0.1))\"" }.joined(separator: ",")

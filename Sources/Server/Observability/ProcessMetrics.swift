@@ -6,7 +6,7 @@ extension Metrics {
         gauge(.buildInfo, version).set(1)
         gauge(.startTime).set(Double(time(nil)))
         gauge(.residentBytes) { Double(ProcessFigures.residentBytes) }
-        gauge(.cpuSeconds) { ProcessFigures.cpuSeconds }
+        counter(.cpuSeconds) { ProcessFigures.cpuSeconds }
         gauge(.openFiles) { Double(ProcessFigures.openFiles) }
     }
 }

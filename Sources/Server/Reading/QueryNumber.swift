@@ -8,7 +8,7 @@ package func queryNumber(
 ) throws(MatrixError) -> Int? {
     guard let text, !text.isEmpty else { return nil }
     guard let number = Int(text), number >= least else {
-        throw .invalidParam("\(name) must be a number from \(least)")
+        throw .invalidParam("\(name) must be an integer of at least \(least)")
     }
     return number
 }

@@ -284,7 +284,7 @@ package final class ReadService: Sendable {
         } catch ReadFailure.keyAbsent {
             throw MatrixError(
                 .unknown,
-                "A key of this room is not on this node yet; try again",
+                "The encryption key of this room has not reached this server node yet. Try again.",
                 status: 503
             )
         } catch let error as StoreError where error.code == .withheld {
@@ -292,12 +292,13 @@ package final class ReadService: Sendable {
         } catch NodeError.outOfService(_) {
             throw .outOfService
         } catch is NodeError {
-            throw MatrixError(.unknown, "The server is not ready, try again", status: 503)
+            throw MatrixError(.unknown, "The server is not ready. Try again later.", status: 503)
         } catch {
             failed(error)
             let why =
                 error is ReadFailure
-                ? "This part of the store is damaged" : "The store cannot be read"
+                ? "The stored data for this request is corrupt. Contact your server administrator."
+                : "The server cannot read its database"
             throw MatrixError(.unknown, why, status: 500)
         }
     }

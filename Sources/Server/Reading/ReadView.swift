@@ -39,7 +39,9 @@ package struct ReadView: Sendable {
     /// The room as the requester may see it. Whoever may not enter learns no more than that: an
     /// unknown room gives the same answer.
     func access(_ roomID: String, _ requester: Requester) throws -> RoomAccess {
-        let refusal = MatrixError.forbidden("You are not in this room, and it is not open to all")
+        let refusal = MatrixError.forbidden(
+            "You are not a member of this room, and its history is not public"
+        )
         guard let access = try look(into: roomID, as: requester.userID), access.visible.mayEnter
         else {
             throw refusal

@@ -56,7 +56,9 @@ package struct StoreView: Sendable {
 }
 
 private struct NoRows: KeyValueReader {
-    private var refusal: StoreError { StoreError(.busy, "no row is read here") }
+    private var refusal: StoreError {
+        StoreError(.busy, "this view cannot read from the state store")
+    }
 
     func get(_ key: [UInt8], in family: ColumnFamily) throws(StoreError) -> [UInt8]? {
         throw refusal

@@ -29,7 +29,10 @@ extension AdminCommands {
         let name = try request.text("name")
         let this = try listen(request)
         guard let address = this.peer.address else {
-            throw AdminFailure(code: "E-CLUSTER-ADDRESS", message: "this node has no address")
+            throw AdminFailure(
+                code: "E-CLUSTER-ADDRESS",
+                message: "This node has no cluster address. Specify one with --address."
+            )
         }
         let secret = Entropy.bytes(JoinRequest.secretCount)
         let token = JoinToken(
@@ -41,7 +44,7 @@ extension AdminCommands {
         return [
             "name": .string(name),
             "token": .string(line.description),
-            "expires": .string(utc(milliseconds: token.expiresAt)),
+            "expires_at": .integer(Int64(clamping: token.expiresAt)),
         ]
     }
 
@@ -81,7 +84,7 @@ extension AdminCommands {
     ) throws(AdminFailure) -> (host: String, port: UInt16?)? {
         guard let text = try? request.text("address") else { return nil }
         guard let given = PeerAddress.parts(of: text) else {
-            throw .badArgument("`address` is HOST or HOST:PORT, not \(text)")
+            throw .badArgument("Invalid address \(text). Use the form HOST or HOST:PORT.")
         }
         return given
     }
@@ -92,16 +95,16 @@ extension AdminCommands {
             throw AdminFailure(
                 code: "E-CLUSTER-ADDRESS",
                 message:
-                    "this machine has no address but loopback: with --address 127.0.0.1, nodes "
-                    + "on this machine can join"
+                    "This machine has only a loopback address. To add a node on the same machine, "
+                    + "pass --address 127.0.0.1."
             )
         }
         guard found.count == 1 else {
             throw AdminFailure(
                 code: "E-CLUSTER-ADDRESS",
                 message:
-                    "this machine has several addresses: say with --address at which of them the "
-                    + "other nodes reach it: \(found.joined(separator: ", "))"
+                    "This machine has several addresses: \(found.joined(separator: ", ")). "
+                    + "Use --address to select the one that other nodes can reach."
             )
         }
         return first
@@ -126,7 +129,7 @@ extension AdminCommands {
                 tokens.filter { $0.token.expiresAt > now }.map { one in
                     [
                         "name": .string(one.name),
-                        "expires": .string(utc(milliseconds: one.token.expiresAt)),
+                        "expires_at": .integer(Int64(clamping: one.token.expiresAt)),
                     ]
                 }
             )
@@ -152,7 +155,9 @@ extension AdminCommands {
         guard before.isUp(found.id), votes > 0, found.row?.standing != .draining else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
-                message: "\(found.name) cannot lead: it is down, drained, or votes nowhere"
+                message:
+                    "Cannot transfer leadership to node \(found.name), because it is down, drained "
+                    + "or not a voter. Check `warbler cluster status`."
             )
         }
         let end = wallMilliseconds() + Self.transferSeconds * 1_000
@@ -163,12 +168,12 @@ extension AdminCommands {
             usleep(250_000)
             let picture = try view.picture()
             let leads = picture.nodes.first { $0.id == found.id }?.leads ?? 0
-            if leads != told { progress(["leads": .integer(Int64(leads))]) }
+            if leads != told { progress(["leader_count": .integer(Int64(leads))]) }
             told = leads
             guard leads < picture.groups.count, wallMilliseconds() < end else {
                 return [
-                    "name": .string(found.name), "leads": .integer(Int64(leads)),
-                    "of": .integer(Int64(picture.groups.count)),
+                    "name": .string(found.name), "leader_count": .integer(Int64(leads)),
+                    "partitions": .integer(Int64(picture.groups.count)),
                 ]
             }
         }
@@ -185,7 +190,9 @@ extension AdminCommands {
         guard before.nodes.contains(where: { $0.id != found.id && before.isUp($0.id) }) else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
-                message: "no other node is up that could take over: warbler cluster status"
+                message:
+                    "Cannot drain node \(found.name), because no other node is up. Start or add "
+                    + "another node first."
             )
         }
         try change(found.id, .drain)
@@ -205,7 +212,7 @@ extension AdminCommands {
             let left = (votes: votes, leads: leads, files: files?.missing ?? 0)
             if left != told {
                 progress([
-                    "votes": .integer(Int64(votes)), "leads": .integer(Int64(leads)),
+                    "voter_count": .integer(Int64(votes)), "leader_count": .integer(Int64(leads)),
                     "files_missing": .integer(Int64(left.files)),
                 ])
             }
@@ -213,12 +220,14 @@ extension AdminCommands {
             if hasHandedOver && files == nil || isLate {
                 return [
                     "name": .string(found.name), "drained": .bool(leads == 0),
-                    "votes_left": .integer(Int64(votes)),
-                    "next": .string(
-                        files.map { "leave it running: \($0.text)" }
+                    "voter_count": .integer(Int64(votes)),
+                    "next_step": .string(
+                        files.map {
+                            "Keep the node running until its media is replicated. \($0.text)"
+                        }
                             ?? (votes == 0
-                                ? "it can be stopped, or removed"
-                                : "it votes on until another node can take its place")
+                                ? "You can now stop or remove the node."
+                                : "The node remains a voter until another node can replace it.")
                     ),
                 ]
             }
@@ -230,7 +239,7 @@ extension AdminCommands {
     func undrainNode(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         let found = try view.find(try request.text("name"), try view.picture())
         guard let row = found.row else {
-            throw AdminFailure(code: "M_FORBIDDEN", message: "\(found.name) is not being drained")
+            throw AdminFailure(code: "M_FORBIDDEN", message: "Node \(found.name) is not drained.")
         }
         try change(found.id, .join(row.description))
         return ["name": .string(found.name), "draining": false]
@@ -242,8 +251,9 @@ extension AdminCommands {
         guard picture.nodes.contains(where: { $0.id != found.id && picture.isUp($0.id) }) else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
-                message: "\(found.name) has the only copy that is up: to end it, use "
-                    + "Deploy/run --uninstall"
+                message:
+                    "Cannot remove node \(found.name), because no other node is up. To uninstall "
+                    + "the server, run `Deploy/run --uninstall`."
             )
         }
         let losing = picture.withoutQuorum + picture.losingQuorum(without: found.id)
@@ -251,22 +261,24 @@ extension AdminCommands {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
-                    "\(losing.count) of \(picture.groups.count) partitions would have no quorum: "
-                    + "start the nodes that are down first, or add one"
+                    "Cannot remove node \(found.name): \(losing.count) of \(picture.groups.count) partitions "
+                    + "would have no quorum. Start the nodes that are down, or add a node first."
             )
         }
         if !request.flag("force"),
             let files = try view.filesBehind(without: found.id, picture, isForGood: true)
         {
             throw AdminFailure(
-                code: "E-CLUSTER-FILES",
-                message: "\(found.name) may have the only copies: \(files.text)"
+                code: "E-CLUSTER-MEDIA",
+                message:
+                    "Node \(found.name) may have the only copy of some media files. \(files.text) "
+                    + "Wait until they are replicated, or pass --force to accept their loss."
             )
         }
         try change(found.id, .remove)
         return [
             "name": .string(found.name), "removed": true,
-            "next": "leave it running until it ends by itself: it destroys its keys",
+            "next_step": "If the node is running, wait until it has destroyed its keys and exited.",
         ]
     }
 }

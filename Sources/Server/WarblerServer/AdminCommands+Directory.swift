@@ -9,32 +9,32 @@ extension AdminCommands {
         guard let directory else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",
-                message: "the configuration names no directory: `ldap.addresses`"
+                message: "LDAP is not configured. Set `ldap.uris` in the configuration."
             )
         }
         do {
             let roll = try directory.callRoll()
             if isConfirmed { try directory.act(on: roll, isConfirmed: true) }
             return [
-                "people": .integer(Int64(roll.total)),
+                "users": .integer(Int64(roll.total)),
                 "missing": .array(roll.missing.map { .string($0) }),
-                "returned": .array(roll.returned.map { .string($0) }),
+                "reappeared": .array(roll.returned.map { .string($0) }),
                 "state": .string(
                     isConfirmed
-                        ? "who is missing is locked" : directory.trouble?.text ?? "all is well"
+                        ? "missing users were locked" : directory.trouble?.text ?? "ok"
                 ),
             ]
         } catch let failure as LDAPFailure {
-            throw AdminFailure(code: "E-LDAP-AWAY", message: "\(failure)")
+            throw AdminFailure(code: "E-LDAP-UNREACHABLE", message: "\(failure)")
         } catch {
-            throw AdminFailure(code: "unknown", message: "\(error)")
+            throw AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\(error)")
         }
     }
 }
 
 extension DirectoryWatch {
     /// What `status` and `cluster status` say of the directory.
-    var line: [AdminValue.Member] { [.init("ldap", .string(trouble?.text ?? "all is well"))] }
+    var line: [AdminValue.Member] { [.init("ldap", .string(trouble?.text ?? "ok"))] }
 }
 
 extension DirectoryWatch.Trouble {
@@ -42,8 +42,10 @@ extension DirectoryWatch.Trouble {
         switch self {
         case .failed(let reason): reason
         case .suspicious(let missing, let total):
-            "lacks \(missing) of \(total) people at once: nobody is locked until somebody confirms that it is right, "
-                + "with `warbler ldap confirm`"
+            """
+            \(missing) of \(total) users are missing from LDAP. These accounts will not be locked \
+            until you run `warbler ldap confirm`.
+            """
         }
     }
 }

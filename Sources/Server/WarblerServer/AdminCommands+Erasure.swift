@@ -17,7 +17,7 @@ struct Erasure: Sendable {
     /// What an answer says of it.
     var members: [AdminValue.Member] {
         let state = AdminValue.Member("erasure", isFinal ? "unrecoverable" : "destroyed")
-        return isFinal ? [state] : [state, AdminValue.Member("waits_for", nodes)]
+        return isFinal ? [state] : [state, AdminValue.Member("pending_nodes", nodes)]
     }
 
     /// By number; empty once nobody is waited for.
@@ -60,12 +60,12 @@ extension AdminCommands {
     private func value(of step: RingLoop<RocksKeyValueStore>.Step) -> AdminValue? {
         switch step {
         case .nothing, .epochsTaken, .leaderAwaited, .membersAwaited, .ringsDestroyed: nil
-        case .epochBegun(let epoch): ["wrap_epoch_begun": .integer(Int64(epoch))]
+        case .epochBegun(let epoch): ["wrap_epoch_started": .integer(Int64(epoch))]
         case .epochAwaited(let epoch), .ringAwaited(let epoch):
-            ["wrap_epoch_awaited": .integer(Int64(epoch))]
+            ["wrap_epoch_pending": .integer(Int64(epoch))]
         case .epochInUse(let epoch): ["wrap_epoch": .integer(Int64(epoch))]
         case .restated(let through, let end):
-            ["keys_wrapped_anew": .integer(Int64(through)), "of": .integer(Int64(end) - 1)]
+            ["keys_rewrapped": .integer(Int64(through)), "keys_total": .integer(Int64(end) - 1)]
         case .logTrimmed(let index): ["log_trimmed_through": .integer(Int64(index.raw))]
         case .filesRewritten: ["files": "rewritten"]
         case .epochsDropped(let epoch): ["wrap_epochs_dropped_below": .integer(Int64(epoch))]

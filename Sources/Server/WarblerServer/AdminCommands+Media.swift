@@ -16,8 +16,8 @@ extension AdminCommands {
             guard case .stored(let file) = line.row.content else { return .null }
             return [
                 "uri": .string("mxc://\(server)/\(line.id.text)"),
-                "uploaded": .integer(Int64(line.row.createdAt)),
-                "bytes": .integer(Int64(clamping: file.size)),
+                "uploaded_at": .integer(Int64(line.row.createdAt)),
+                "size_bytes": .integer(Int64(clamping: file.size)),
                 "quarantined": .bool(line.row.isQuarantined),
             ]
         }

@@ -20,8 +20,8 @@ extension AdminCommands {
             let report = one.report
             return [
                 "id": .string(name(one)),
-                "reported": .integer(Int64(report.row.reportedAt)),
-                "by": .string(report.userID),
+                "reported_at": .integer(Int64(report.row.reportedAt)),
+                "reported_by": .string(report.userID),
                 "user_id": report.isOfUser ? .string(report.roomID) : .null,
                 "room_id": report.isOfUser ? .null : .string(report.roomID),
                 "event_id": report.eventID.isEmpty ? .null : .string(report.eventID),
@@ -35,7 +35,12 @@ extension AdminCommands {
     func closeReport(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         let id = try request.text("id")
         guard let one = try openReports().first(where: { name($0) == id }) else {
-            throw AdminFailure(code: "M_NOT_FOUND", message: "there is no open report \(id)")
+            throw AdminFailure(
+                code: "M_NOT_FOUND",
+                message: """
+                    There is no open report \(id). Run `warbler report list` to see the open reports.
+                    """
+            )
         }
         _ = try submit(.closeReport(CloseReport(one.report)), to: one.partition)
         return ["id": .string(id)]

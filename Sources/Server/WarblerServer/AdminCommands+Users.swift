@@ -33,7 +33,7 @@ extension AdminCommands {
                 message: error.message
             )
         } catch {
-            throw AdminFailure(code: "unknown", message: "\(error)")
+            throw AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\(error)")
         }
     }
 
@@ -114,7 +114,8 @@ extension AdminCommands {
             try await accounts.invite(name, isAdministrator: isAdministrator, by: request.person)
         }
         return [
-            "link": .string(link), "days": .integer(Int64(AccountAdministration.invitationDays)),
+            "link": .string(link),
+            "valid_days": .integer(Int64(AccountAdministration.invitationDays)),
         ]
     }
 
@@ -137,7 +138,7 @@ extension AdminCommands {
         let account = try waiting { [accounts] in try await accounts.lock(name, isLocked) }
         return [
             "user_id": .string(account.userID), "locked": .bool(!account.locks.isEmpty),
-            "locked_by_directory": .bool(account.locks.contains(.byDirectory)),
+            "locked_by_ldap": .bool(account.locks.contains(.byDirectory)),
         ]
     }
 
@@ -149,7 +150,7 @@ extension AdminCommands {
             try await accounts.link(name, provider, subject, isLinked)
         }
         let factors = try waiting { try account.factors() }
-        return ["user_id": .string(account.userID), "linked": linked(factors)]
+        return ["user_id": .string(account.userID), "linked_identities": linked(factors)]
     }
 
     private func linked(_ factors: Factors) -> AdminValue {
@@ -157,7 +158,7 @@ extension AdminCommands {
     }
 
     func listUsers(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let isShort = request.flag("without_second_factor")
+        let isShort = request.flag("without_mfa")
         let users = try waiting { [accounts] in
             try await accounts.list().map { ($0, try $0.factors().areAsked) }
         }
@@ -176,7 +177,7 @@ extension AdminCommands {
             members(of: account, hasSecondFactor: factors.areAsked) + [
                 .init("recovery_codes", .integer(Int64(factors.recoveryCodes.count))),
                 .init("app_passwords", .array(factors.appPasswords.map { .string($0.name) })),
-                .init("linked", linked(factors)),
+                .init("linked_identities", linked(factors)),
                 .init("devices", .array(devices.map { .string($0.id) })),
                 .init("rooms_joined", .integer(Int64(rooms.count))),
             ]
@@ -188,14 +189,14 @@ extension AdminCommands {
         hasSecondFactor: Bool
     ) -> [AdminValue.Member] {
         let note: [AdminValue.Member] =
-            account.isSpeaker ? [.init("note", "speaks for the server")] : []
+            account.isSpeaker ? [.init("note", "server notices user")] : []
         return [
             .init("user_id", .string(account.userID)),
-            .init("created", .integer(Int64(account.createdAt))),
+            .init("created_at", .integer(Int64(account.createdAt))),
             .init("role", .string(gateway.role(of: account.userID).name)),
             .init("deactivated", .bool(account.isDeactivated)),
             .init("locked", .bool(!account.locks.isEmpty)),
-            .init("second_factor", .bool(hasSecondFactor)),
+            .init("mfa_enabled", .bool(hasSecondFactor)),
         ] + note
     }
 

@@ -29,10 +29,10 @@ struct AdminCommands: Sendable {
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
         switch request.command {
-        case "status": return try reading { try picture.value() }
+        case "status": return try status()
         case "user.create": return try createUser(request)
         case "user.invite": return try invite(request)
-        case "user.rescue": return try rescue(request)
+        case "user.recover": return try rescue(request)
         case "user.lock": return try lock(request, true)
         case "user.unlock": return try lock(request, false)
         case "user.link": return try link(request, true)
@@ -41,7 +41,7 @@ struct AdminCommands: Sendable {
         case "user.show": return try showUser(request)
         case "user.reset-password": return try resetPassword(request)
         case "user.deactivate": return try deactivate(request, progress)
-        case "role.give": return try giveRole(request)
+        case "role.assign": return try giveRole(request)
         case "role.list": return try listRoles()
         case "access.explain": return try explainAccess(request)
         case "approval.list": return try listApprovals(request)
@@ -52,7 +52,7 @@ struct AdminCommands: Sendable {
         case "ldap.confirm": return try callRoll(isConfirmed: true)
         case "report.list": return try listReports()
         case "report.close": return try closeReport(request)
-        case "access.lists": return try showLists(request)
+        case "access.list": return try showLists(request)
         case "access.change": return try changeList(request)
         case "access.confirm": return try confirmList(request)
         case "media.list": return try listMedia(request)
@@ -72,7 +72,7 @@ struct AdminCommands: Sendable {
         case "log.accept-loss":
             throw AdminFailure(
                 code: "E-NODE-LOCKED",
-                message: "stop the node first: a loss is accepted on its data at rest"
+                message: "Cannot accept a loss while the node is running. Stop the node first."
             )
         case "rebuild": return try rebuild(progress)
         case "backup.signer": return try showSigner()
@@ -81,13 +81,13 @@ struct AdminCommands: Sendable {
         case "backup.stop": return try stopBackup(request)
         case "backup.drill": return try drill(request, progress)
         case "backup.note-drill": return try noteDrill(request)
-        case "backup.page": return try drillPage(request)
+        case "backup.report": return try drillReport(request)
         case "messages.sample": return try sampleMessages()
         case "snapshot.export": return try exportSnapshot(request, progress)
         case "cluster.add": return try addNode(request)
         case "cluster.drain": return try drainNode(request, progress)
         case "cluster.undrain": return try undrainNode(request)
-        case "cluster.transfer": return try transferLeads(request, progress)
+        case "cluster.transfer-leadership": return try transferLeads(request, progress)
         case "cluster.remove": return try removeNode(request)
         case "cluster.token.list": return try listJoinTokens()
         case "cluster.token.revoke": return try revokeJoinToken(request)
@@ -100,11 +100,11 @@ struct AdminCommands: Sendable {
     func reading<Value>(_ body: () throws -> Value) throws(AdminFailure) -> Value {
         do { return try body() } catch let error as AdminFailure { throw error } catch {
             guard let trouble = error as? KeyError else {
-                throw AdminFailure(code: "E-DISK-DAMAGED", message: "\(error)")
+                throw AdminFailure(code: "E-DISK-CORRUPT", message: "\(error)")
             }
             throw AdminFailure(
                 code: trouble.code.rawValue,
-                message: "\(trouble.message): \(trouble.remedy)"
+                message: trouble.fullMessage
             )
         }
     }
@@ -116,6 +116,16 @@ struct AdminCommands: Sendable {
         return LogTools(recovery: LogRecovery(log: files.log.view(), rows: rows, mark: mark))
     }
 
+    // MARK: Status
+
+    /// Returns the status of the node and its backups. A backup error does not fail the command.
+    private func status() throws(AdminFailure) -> AdminValue {
+        let members = try reading { try picture.value() }.object ?? []
+        let backup: AdminValue
+        do { backup = try backupStatus() } catch { backup = ["error": .string(error.message)] }
+        return .object(members + [.init("backup", backup)])
+    }
+
     // MARK: Keys and state
 
     private func keysStatus() throws(AdminFailure) -> AdminValue {
@@ -123,8 +133,8 @@ struct AdminCommands: Sendable {
             guard case .object(var members) = try rotation.status() else { return .null }
             let erasure = try rings.erasure()
             members += [
-                .init("erasure", erasure.isFinal ? "complete" : "under_way"),
-                .init("erasure_waits_for", erasure.nodes),
+                .init("erasure", erasure.isFinal ? "complete" : "in_progress"),
+                .init("erasure_pending_nodes", erasure.nodes),
             ]
             return .object(members)
         }

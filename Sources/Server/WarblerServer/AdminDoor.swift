@@ -16,7 +16,9 @@ struct AdminDoor: Sendable {
         _ request: AdminRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
-        guard let caller = request.caller else { throw .denied("nobody is known to ask") }
+        guard let caller = request.caller else {
+            throw .denied("The request is not authenticated.")
+        }
         let rule = try CommandRule(of: request)
         // Asked once: what is not recorded since the node is starting must not run since it has started.
         let ready = commands.withLock { $0 }
@@ -32,7 +34,7 @@ struct AdminDoor: Sendable {
             value = try DeferredActs(in: configuration.data.directory).recording(act, work)
         } else {
             guard let ready else { throw notReady }
-            if permit.waits { act.action = "approval.ask" }
+            if permit.waits { act.action = "approval.request" }
             value = try ready.recording(act, onlyReads: rule.effect == .reads) {
                 () throws(AdminFailure) in
                 if permit.waits { return try ready.askForApproval(request, rule) }
@@ -76,7 +78,8 @@ struct AdminDoor: Sendable {
         guard !health.reasons.contains(.noQuorum) else { return Health.withoutQuorum }
         return AdminFailure(
             code: "E-NODE-REPLAY",
-            message: "the node is still starting: try again when it is ready"
+            message:
+                "The node is still starting. Try again when `warbler status` reports that it is ready."
         )
     }
 
@@ -94,8 +97,12 @@ struct AdminDoor: Sendable {
         if request.command == "cluster.recover", let recovery = recovery.withLock({ $0 }) {
             return try recovery.run(request, progress)
         }
-        if let ready { return try ready.run(request, progress) }
-        guard request.command == "status" else { throw notReady }
-        return health.report
+        guard request.command == "status" else {
+            guard let ready else { throw notReady }
+            return try ready.run(request, progress)
+        }
+        let status = try ready?.run(request, progress) ?? health.report
+        guard let cluster = try? view.withLock({ $0 })?.summary() else { return status }
+        return .object((status.object ?? []) + [.init("cluster", cluster)])
     }
 }

@@ -90,7 +90,7 @@ final class DirectoryWatch: @unchecked Sendable {
                 missing.removeAll { $0 == user }
                 logger.record(
                     .warning,
-                    "the directory lacks the last owner, who stays unlocked until there is another"
+                    "last owner is missing from LDAP; account not locked"
                 )
             }
         }
@@ -99,7 +99,7 @@ final class DirectoryWatch: @unchecked Sendable {
         guard !missing.isEmpty || !roll.returned.isEmpty else { return }
         logger.record(
             .notice,
-            "accounts were locked or unlocked, as the directory has it",
+            "LDAP sync locked or unlocked accounts",
             [.count: LogValue(missing.count + roll.returned.count)]
         )
     }
@@ -128,18 +128,18 @@ final class DirectoryWatch: @unchecked Sendable {
         defer { told = trouble }
         switch (trouble, told) {
         case (nil, nil), (.failed, .failed), (.suspicious, .suspicious): return
-        case (nil, _): logger.record(.notice, "the directory answers as it should again")
+        case (nil, _): logger.record(.notice, "LDAP sync recovered")
         case (.failed(let reason), _):
             logger.record(
                 .error,
-                "the directory cannot be asked: its people do not get in, and nobody is locked",
-                [.code: "E-LDAP-AWAY", .reason: LogValue(reason)]
+                "LDAP query failed; LDAP logins and sync are unavailable",
+                [.code: "E-LDAP-UNREACHABLE", .reason: LogValue(reason)]
             )
         case (.suspicious(let missing, _), _):
             logger.record(
                 .error,
-                "the directory lacks many people at once: nobody is locked until that is confirmed",
-                [.code: "E-LDAP-MISSING", .count: LogValue(missing)]
+                "too many users missing from LDAP; locking requires confirmation",
+                [.code: "E-LDAP-USERS-MISSING", .count: LogValue(missing)]
             )
         }
     }

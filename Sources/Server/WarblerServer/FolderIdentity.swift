@@ -40,7 +40,7 @@ struct FolderIdentity {
         guard lines.count == 4, lines[0] == title, let partitions = Int(words[2]) else {
             throw StartFailure(
                 "E-NODE-NAME",
-                "\(path(in: directory)) is missing or damaged",
+                "The identity file \(path(in: directory)) is missing or corrupt.",
                 exitStatus: 78
             )
         }
@@ -54,8 +54,9 @@ struct FolderIdentity {
             guard !NodeFiles.hasLog(directory) else {
                 throw StartFailure(
                     "E-NODE-NAME",
-                    "\(path) is missing, so nothing says whose log this is: put it back from a "
-                        + "backup of this node; its lines are\n\(text)",
+                    "The identity file \(path) is missing, so the node cannot verify that "
+                        + "the log belongs to this server. Restore the file from a copy. For the "
+                        + "current configuration, it must contain:\n\(text)",
                     exitStatus: 78
                 )
             }
@@ -67,8 +68,9 @@ struct FolderIdentity {
         if had.first != Self.title {
             throw StartFailure(
                 "E-NODE-VERSION",
-                "the data folder says '\(had.first ?? "")', this release reads '\(Self.title)' "
-                    + "and '\(Self.titleBeforeAudit)' only: start the release that made it, or choose an empty folder",
+                "The data directory has the format '\(had.first ?? "")', but this release "
+                    + "supports only '\(Self.title)' and '\(Self.titleBeforeAudit)'. Run the "
+                    + "release that created the directory, or use an empty directory.",
                 exitStatus: 78
             )
         }
@@ -81,11 +83,12 @@ struct FolderIdentity {
                 }
             throw StartFailure(
                 code,
-                "this data folder was made with '\(old)', the configuration says '\(new)'",
+                "The data directory was created with '\(old)', but the node was started "
+                    + "with '\(new)'. Use the original value or an empty data directory.",
                 exitStatus: 78
             )
         }
-        throw StartFailure("E-NODE-NAME", "\(path) is damaged", exitStatus: 78)
+        throw StartFailure("E-NODE-NAME", "The identity file \(path) is corrupt.", exitStatus: 78)
     }
 }
 

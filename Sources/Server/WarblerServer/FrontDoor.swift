@@ -32,7 +32,7 @@ final class FrontDoor: Sendable {
         probes = Probes(health: health, metrics: metrics, audience: configuration.metrics.serve)
         var router = Router<HTTPRoute>()
         probes.addRoutes(to: &router)
-        let text = "The server is starting: it replays its log"
+        let text = "The server is starting and is replaying its log"
         let (starting, quiet) = (Self.unavailable(text), HTTPResponse.later(text))
         for method in HTTPMethod.allCases where method != .options {
             let route = HTTPRoute(
@@ -64,10 +64,10 @@ final class FrontDoor: Sendable {
         metrics.gauge(.httpConnections) { [server] in
             Double(server.statistics.connectionsOpen)
         }
-        metrics.gauge(.certificateEnd) { [server] in Double(server.certificateDates?.end ?? 0) }
+        metrics.gauge(.certificateExpiry) { [server] in Double(server.certificateDates?.end ?? 0) }
         warnOfCertificate()
         metrics.counter(.httpRefusedConnections) { [server] in
-            server.statistics.connectionsRefused
+            Double(server.statistics.connectionsRefused)
         }
     }
 
@@ -81,11 +81,11 @@ final class FrontDoor: Sendable {
         guard !isGood || dates.end < now + Self.certificateWarningSeconds else { return }
         logger.record(
             isGood ? .warning : .error,
-            "clients refuse the certificate, or soon will: put a new one in its place, and send SIGHUP",
+            "TLS certificate is invalid or expires soon; replace it and send SIGHUP",
             [
                 .code: "E-TLS",
-                .from: LogValue(utc(milliseconds: UInt64(clamping: dates.begin) * 1_000)),
-                .to: LogValue(utc(milliseconds: UInt64(clamping: dates.end) * 1_000)),
+                .notBefore: LogValue(utc(milliseconds: UInt64(clamping: dates.begin) * 1_000)),
+                .notAfter: LogValue(utc(milliseconds: UInt64(clamping: dates.end) * 1_000)),
             ]
         )
     }
@@ -216,7 +216,7 @@ private struct Probes: Sendable {
                 }
                 var response = HTTPResponse(
                     status: 200,
-                    body: Array(metrics.openMetricsText().utf8)
+                    body: Array(metrics.prometheusText().utf8)
                 )
                 response.headers.append(HTTPHeader("Content-Type", Metrics.contentType))
                 responder.respond(response)

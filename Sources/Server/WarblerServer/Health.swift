@@ -13,7 +13,7 @@ final class Health: Sendable {
         /// Most partitions have no leader that this node could ask.
         case noQuorum = "no_quorum"
         /// The storage failed; the node is about to end.
-        case faulty
+        case faulty = "storage_failure"
         /// Less than the reserve is left of the disk: writes are refused.
         case outOfSpace = "out_of_space"
         /// Stopping: requests under way are finished, new ones refused.
@@ -55,7 +55,7 @@ final class Health: Sendable {
         state.withLock { $0.replay }.map { $0() } ?? ReplayProgress()
     }
 
-    /// `{"ready":false,"reasons":["replaying"],"replay":{"entries":90,"entries_left":12}}`
+    /// `{"ready":false,"reasons":["replaying"],"replay":{"entries":90,"entries_remaining":12}}`
     var report: AdminValue {
         let reasons = self.reasons
         var members: [AdminValue.Member] = [
@@ -69,28 +69,33 @@ final class Health: Sendable {
                     "replay",
                     [
                         "entries": .integer(Int64(replay.entries)),
-                        "entries_left": .integer(Int64(replay.left)),
+                        "entries_remaining": .integer(Int64(replay.left)),
                     ]
                 )
             )
         }
         if reasons.contains(.noQuorum) {
-            members.append(.init("hint", .string(Self.waits)))
+            members.append(.init("hint", .string(Self.noQuorumHint)))
         }
         if reasons.contains(.outOfSpace) {
-            members.append(.init("hint", "the disk is nearly full: writes are refused"))
+            members.append(.init("hint", .string(Self.lowDiskSpaceHint)))
         }
         let faults = self.faults
         if !faults.isEmpty {
-            members.append(.init("out_of_service", .array(faults.map(Self.describe))))
+            members.append(.init("unavailable_partitions", .array(faults.map(Self.describe))))
         }
         return .object(members)
     }
 
-    private static let waits = "this node waits for a majority of the nodes: warbler cluster status"
+    private static let lowDiskSpaceHint =
+        "The disk is nearly full, so writes are rejected. Free space on the file system that "
+        + "contains the data directory."
+    private static let noQuorumHint =
+        "This node has no quorum: it cannot reach a majority of the voters. Run "
+        + "`warbler cluster status` to see which nodes are down."
 
     /// What whoever asked for something is told that no node can do alone.
-    static let withoutQuorum = AdminFailure(code: "E-CLUSTER-QUORUM", message: waits)
+    static let withoutQuorum = AdminFailure(code: "E-CLUSTER-QUORUM", message: noQuorumHint)
 
     private static func describe(_ fault: PartitionFault) -> AdminValue {
         let failure = StartFailure(fault)

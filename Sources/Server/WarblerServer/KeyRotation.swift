@@ -47,7 +47,7 @@ final class KeyRotation: Sendable {
         // The ring is durable before a file is written under the new key.
         try files.dataKeys.add(current)
         try files.dataKeys.setCurrent(current.epoch)
-        logger.record(.notice, "a new data-key epoch", [.epoch: LogValue(current.epoch)])
+        logger.record(.notice, "data key rotated", [.epoch: LogValue(current.epoch)])
         return current.epoch
     }
 
@@ -61,8 +61,10 @@ final class KeyRotation: Sendable {
         guard !unused.isEmpty else {
             throw KeyError(
                 .ringRefused,
-                "the key ring holds \(epochs.count) data keys, and files are under all of them",
-                remedy: "remove the folders *-before-loss-* and log-damaged-* that nobody needs"
+                "The key ring is full, and its \(epochs.count) data keys are still in use",
+                remedy:
+                    "Delete the *-before-loss-* and log-damaged-* directories that you no longer need "
+                    + "from the data directory"
             )
         }
         _ = try files.nodeRing.change { ring throws(KeyError) in
@@ -71,7 +73,7 @@ final class KeyRotation: Sendable {
         for epoch in unused { try files.dataKeys.remove(epoch: epoch) }
         logger.record(
             .notice,
-            "data-key epochs without files were dropped",
+            "unused data keys removed",
             [.count: LogValue(unused.count)]
         )
     }
@@ -96,7 +98,7 @@ final class KeyRotation: Sendable {
             let code = (error as? KeyError)?.code ?? .ringUnusable
             logger.record(
                 .error,
-                "the data key could not be rotated",
+                "data key rotation failed",
                 [.code: LogValue(code.rawValue), .reason: LogValue("\(error)")]
             )
         }
@@ -117,7 +119,7 @@ final class KeyRotation: Sendable {
         let epochs = ring.keys.filter { $0.kind == .data }.map { key -> AdminValue in
             [
                 "epoch": .integer(Int64(key.epoch)),
-                "created": .string(utc(milliseconds: key.createdMilliseconds)),
+                "created_at": .integer(Int64(clamping: key.createdMilliseconds)),
                 "files": .integer(files[key.epoch]?.count ?? 0),
                 "bytes": .integer(files[key.epoch]?.bytes ?? 0),
                 "current": .bool(key.epoch == current.epoch),
@@ -128,7 +130,7 @@ final class KeyRotation: Sendable {
             "generation": .integer(Int64(ring.generation)),
             "current_data_epoch": .integer(Int64(current.epoch)),
             "rotation_days": .integer(Int64(days)),
-            "next_rotation": .string(utc(milliseconds: due)),
+            "next_rotation_at": .integer(Int64(clamping: due)),
             "data_epochs": .array(epochs),
             "cluster": .string(cluster.clusterName),
             "cluster_generation": .integer(Int64(cluster.generation)),
@@ -142,7 +144,7 @@ final class KeyRotation: Sendable {
             [
                 "epoch": .integer(Int64(held.epoch.number)),
                 "fingerprint": .string(held.epoch.fingerprintText),
-                "created": .string(utc(milliseconds: held.createdMilliseconds)),
+                "created_at": .integer(Int64(clamping: held.createdMilliseconds)),
                 "in_use": .bool(held.state == .inUse),
                 "current": .bool(held.epoch == current),
             ]

@@ -4,7 +4,8 @@ import Configuration
 /// mounted, and no new server: that would answer everybody, and know nobody.
 struct KnownFolders {
     private static let title =
-        "# Data folders that were in use with this root key: an empty one is no new server."
+        "# Data directories used with this root key. warblerd refuses to start if its "
+        + "directory is listed here but empty."
     private static let countMax = 100
 
     /// Nil for a key that is no file.
@@ -24,8 +25,9 @@ struct KnownFolders {
         guard let path, folders.contains(directory) else { return }
         throw StartFailure(
             "E-NODE-EMPTY",
-            "\(directory) is empty, and a server had its data there: is its disk mounted? To begin a new server there "
-                + "all the same, remove \(path)",
+            "The data directory \(directory) is empty, but it previously contained a "
+                + "server's data. Check that its disk is mounted. To create a new server in this "
+                + "directory, delete \(path)",
             exitStatus: 78
         )
     }

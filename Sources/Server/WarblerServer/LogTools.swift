@@ -13,10 +13,14 @@ import Threads
 struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
     let recovery: LogRecovery<Log, Rows>
 
+    private static var invalidPartition: String {
+        "Invalid partition. Specify a number from 0 to 65535, `keys` or `audit`."
+    }
+
     private func partitions(_ request: AdminRequest) throws(AdminFailure) -> [PartitionID] {
         if let number = request.arguments["partition"] {
             guard let partition = PartitionID(argument: number) else {
-                throw .badArgument("a partition is a number from 0 to 65535, `keys` or `audit`")
+                throw .badArgument(Self.invalidPartition)
             }
             return [partition]
         }
@@ -25,7 +29,7 @@ struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
 
     private func storing<Value>(_ body: () throws -> Value) throws(AdminFailure) -> Value {
         do { return try body() } catch {
-            throw AdminFailure(code: "E-DISK-DAMAGED", message: "\(error)")
+            throw AdminFailure(code: "E-DISK-CORRUPT", message: "\(error)")
         }
     }
 
@@ -64,16 +68,16 @@ struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
     ) throws(AdminFailure) -> AdminValue {
         let found = try examine(request, progress)
         return [
-            "records": .integer(Int64(found.reduce(0) { $0 + $1.intact })),
-            "damaged": .array(LossList(found, damage).rows),
-            "files": .array(damage.map { .string("log/\($0)") }),
+            "intact_entries": .integer(Int64(found.reduce(0) { $0 + $1.intact })),
+            "corrupt": .array(LossList(found, damage).rows),
+            "corrupt_files": .array(damage.map { .string("log/\($0)") }),
         ]
     }
 
     /// Headers and kinds of facts; never content.
     func inspect(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         guard let partition = request.arguments["partition"].flatMap(PartitionID.init(argument:))
-        else { throw .badArgument("name a partition") }
+        else { throw .badArgument(Self.invalidPartition) }
         let log = try storing { try recovery.recover(partition).log }
         let first = max(
             UInt64(clamping: request.arguments["from"]?.integer ?? 1),
@@ -88,23 +92,23 @@ struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
                 .init("index", .integer(Int64(index))),
                 .init("term", .integer(Int64(record.header.term.raw))),
                 .init("kind", .string("\(record.header.kind)")),
-                .init("retention", .string("\(record.header.retention)")),
-                .init("clock", .integer(Int64(record.header.clock.milliseconds))),
+                .init("retention", record.header.retention == .kept ? "permanent" : "compactable"),
+                .init("timestamp", .integer(Int64(record.header.clock.milliseconds))),
                 .init("bytes", .integer(Int64(record.body?.count ?? 0))),
                 .init("blank", .bool(record.entry.isBlank)),
-                .init("chain", .string("\(record.chain)")),
+                .init("chain_hash", .string("\(record.chain)")),
                 .init("facts", .array(facts(of: record))),
             ]
             if record.header.kind == .lossAccepted, let body = record.body,
                 let notice = try? LossNotice(decoding: body)
             {
-                members.append(.init("lost", .string("\(notice.first)-\(notice.last)")))
+                members.append(.init("lost_indexes", .string("\(notice.first)-\(notice.last)")))
                 members.append(.init("reason", .string(notice.reason)))
             }
             records.append(.object(members))
             index += 1
         }
-        return ["records": .array(records)]
+        return ["entries": .array(records)]
     }
 
     private func facts(of record: LogRecord) -> [AdminValue] {
@@ -118,7 +122,7 @@ struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
 /// What is wrong with a node's logs, each with the word that gives it up.
 struct LossList {
     /// Gives up whatever else was promised, when the mark is gone and nobody knows what it was.
-    static let mark = "mark"
+    static let mark = "watermark"
 
     struct Item {
         let word: String
@@ -143,7 +147,7 @@ struct LossList {
         items = found.flatMap { one -> [Item] in
             if one.losses.isEmpty, !one.isClean {
                 let isMark = one.verdict == .amnesia(.markMissing)
-                let word = isMark ? Self.mark : "\(one.partition):promise"
+                let word = isMark ? Self.mark : "\(one.partition):hard-state"
                 return [Item(word: word, examination: one, stretch: nil)]
             }
             return one.losses.map {
@@ -169,7 +173,7 @@ struct LossList {
     var rows: [AdminValue] {
         guard !items.isEmpty else {
             return damage.map {
-                row(word: $0.file, "\($0); nothing is lost with it", partition: "-")
+                row(word: $0.file, "\($0); no log entries are affected", partition: "-")
             }
         }
         var isMarkTold = false
@@ -185,12 +189,13 @@ struct LossList {
             }
             return [
                 "partition": .string(item.examination.partition.description),
-                "index": .integer(Int64(stretch.first.raw)),
-                "to": .integer(Int64(stretch.last.raw)),
+                "first_index": .integer(Int64(stretch.first.raw)),
+                "last_index": .integer(Int64(stretch.last.raw)),
                 "bytes": .integer(Int64(stretch.storedBytes)),
-                "after": stretch.after.map { .string(utc($0)) } ?? .null,
-                "before": stretch.before.map { .string(utc($0)) } ?? .null,
-                "word": .string(item.word),
+                "previous_entry_at": stretch.after.map { .integer(Int64($0.milliseconds)) }
+                    ?? .null,
+                "next_entry_at": stretch.before.map { .integer(Int64($0.milliseconds)) } ?? .null,
+                "loss_id": .string(item.word),
                 "reason": .string(stretch.reason + consequence(item)),
             ]
         }
@@ -198,14 +203,17 @@ struct LossList {
 
     private func consequence(_ item: Item) -> String {
         item.examination.partition == .keys
-            ? " (keys are lost with it, and all that they sealed: restore a backup instead, if there is one)"
+            ? " (these entries contain encryption keys, so the data that they encrypt would also be lost; "
+                + "restore a backup if you have one)"
             : ""
     }
 
     private func row(word: String, _ reason: String, partition: String) -> AdminValue {
         [
-            "partition": .string(partition), "index": .null, "to": .null, "bytes": .integer(0),
-            "after": .null, "before": .null, "word": .string(word), "reason": .string(reason),
+            "partition": .string(partition), "first_index": .null, "last_index": .null,
+            "bytes": .integer(0),
+            "previous_entry_at": .null, "next_entry_at": .null, "loss_id": .string(word),
+            "reason": .string(reason),
         ]
     }
 }

@@ -32,9 +32,12 @@ struct LossAcceptance {
         let everything = AdminRequest(command: request.command)
         let found = try LogTools(recovery: recovery).examine(everything, progress)
         let list = LossList(found, copy.damage)
-        let words = (request.arguments["words"]?.array ?? []).compactMap(\.string)
+        let words = (request.arguments["loss_ids"]?.array ?? []).compactMap(\.string)
         guard !list.isEmpty else {
-            throw AdminFailure(code: "E-LOG-SOUND", message: "nothing is damaged: nothing is lost")
+            throw AdminFailure(
+                code: "E-LOG-INTACT",
+                message: "The log is intact. Nothing was changed."
+            )
         }
         try check(words, against: list)
         let wanted = found.compactMap { one in
@@ -64,14 +67,15 @@ struct LossAcceptance {
             }
             if folded { movedRows = try setRowsAside() }
             try copy.replaceOriginal(keepingItAt: movedLog)
-            logger.record(.warning, "the log was set aside", [.file: LogValue(movedLog)])
+            logger.record(.warning, "previous log moved aside", [.file: LogValue(movedLog)])
             try files.mark.keep(marks)
         } catch { throw AdminFailure(code: "E-DISK-IO", message: "\(error)") }
         try DeferredActs(in: files.directory).add(offline: request)
         let left = list.words.filter { !words.contains($0) }
         return [
-            "accepted": .array(accepted), "left": .array(left.map { .string($0) }),
-            "old_rows": movedRows.map { .string($0) } ?? .null, "old_log": .string(movedLog),
+            "accepted": .array(accepted), "remaining": .array(left.map { .string($0) }),
+            "old_state_directory": movedRows.map { .string($0) } ?? .null,
+            "old_log_directory": .string(movedLog),
         ]
     }
 
@@ -87,7 +91,7 @@ struct LossAcceptance {
         }
         // Or a power cut could bring them back beside a log that says otherwise.
         try NodeFiles.syncFolder(of: new)
-        logger.record(.warning, "rows were set aside", [.file: LogValue(new)])
+        logger.record(.warning, "previous state store moved aside", [.file: LogValue(new)])
         return new
     }
 
@@ -101,9 +105,11 @@ struct LossAcceptance {
         }
         guard isShared else { return }
         throw AdminFailure(
-            code: "E-LOG-SHARED",
-            message: "nothing is lost, other nodes hold it: start this one, and it fetches what is "
-                + "damaged here. If they are gone for good, start it, too: warbler cluster recover"
+            code: "E-LOG-REPLICATED",
+            message:
+                "This node is a member of a cluster, and the other nodes have copies of its log. "
+                + "Start the node, and it repairs its log from them. If the other nodes are "
+                + "permanently lost, start this node and run `warbler cluster recover`."
         )
     }
 
@@ -112,13 +118,15 @@ struct LossAcceptance {
         guard !words.isEmpty else {
             throw AdminFailure(
                 code: "E-LOG-UNCONFIRMED",
-                message: "name what is given up: \(known.joined(separator: " "))"
+                message:
+                    "Pass the IDs of the losses to accept to --confirm-loss: \(known.joined(separator: " "))"
             )
         }
         for word in words where !known.contains(word) {
             throw AdminFailure(
                 code: "E-LOG-UNCONFIRMED",
-                message: "\(word) is not what is damaged: \(known.joined(separator: " "))"
+                message:
+                    "Unknown loss ID \(word). The valid IDs are: \(known.joined(separator: " "))"
             )
         }
         // The end comes first: the record of another loss would take an index that was promised.
@@ -131,21 +139,25 @@ struct LossAcceptance {
             else {
                 throw AdminFailure(
                     code: "E-LOG-UNCONFIRMED",
-                    message: "the end of partition \(partition) goes with it: add \(item.word)"
+                    message:
+                        "The end of the log of partition \(partition) is also lost and must be "
+                        + "accepted at the same time. Add \(item.word) to --confirm-loss."
                 )
             }
         }
         guard !list.isMarkMissing || known.allSatisfy(words.contains) else {
             throw AdminFailure(
                 code: "E-LOG-UNCONFIRMED",
-                message: "without the mark it is all or nothing: "
+                message:
+                    "The durability watermark is missing, so you must confirm all losses together: "
                     + known.joined(separator: " ")
             )
         }
         guard list.damage.isEmpty || known.allSatisfy(words.contains) else {
             throw AdminFailure(
                 code: "E-LOG-UNCONFIRMED",
-                message: "a damaged file is given up as a whole, so it is all or nothing: "
+                message:
+                    "A corrupt file can only be discarded completely, so you must confirm all losses together: "
                     + known.joined(separator: " ")
             )
         }
@@ -170,7 +182,7 @@ struct LossAcceptance {
             let indexes = stretch.map { "\($0.first)-\($0.last)" } ?? "none"
             logger.record(
                 .warning,
-                "a loss was accepted",
+                "log loss accepted",
                 [
                     .partition: LogValue(partition.description), .index: LogValue(indexes),
                     .reason: LogValue(stretch?.reason ?? "\(wanted.verdict)"),

@@ -46,9 +46,10 @@ struct NodeFiles: Sendable {
             if ring.exists { try ring.destroy() }
             throw StartFailure(
                 "E-NODE-REMOVED",
-                "its keys are destroyed, so nothing in \(configuration.data.directory) can be read any more. "
-                    + "To let this machine in again: `warbler cluster add NAME` on a member prints the line "
-                    + "to paste here",
+                "This node was removed from its cluster and its keys were destroyed, so "
+                    + "the data in \(configuration.data.directory) cannot be decrypted. To "
+                    + "rejoin, run `warbler cluster add NAME` on a cluster member, then run the "
+                    + "printed command on this machine.",
                 exitStatus: 78
             )
         }
@@ -158,16 +159,16 @@ struct NodeFiles: Sendable {
         switch mended {
         case .rows(let damage, let original):
             return
-                "the rows are damaged, and folded anew from the log (\(damage.message)); as they "
-                + "were, they are in \(original)"
+                "the state store is corrupt and will be rebuilt from the log "
+                + "(\(damage.message)); the corrupt files were moved to \(original)"
         case .log(let log):
             let files = log.damage.map(\.description).joined(separator: "; ")
-            let whole = log.findings.isEmpty ? "the log cannot be read" : "the log has lost its end"
+            let whole = log.findings.isEmpty ? "the log cannot be read" : "the log is truncated"
             let what = files.isEmpty ? whole : files
             let loss =
                 files.isEmpty || !log.findings.isEmpty
-                ? "what is missing is had from other nodes" : "nothing was lost"
-            let place = log.original.map { "; the log as it was is \($0)" } ?? ""
+                ? "the missing entries will be copied from other nodes" : "no data was lost"
+            let place = log.original.map { "; the original log was moved to \($0)" } ?? ""
             return "\(what): \(loss)\(place)"
         }
     }
@@ -205,7 +206,7 @@ struct NodeFiles: Sendable {
         guard errno != EEXIST else { return }
         throw StartFailure(
             "E-DISK-IO",
-            "cannot make \(path): \(String(cString: strerror(errno)))",
+            "Cannot create the directory \(path): \(String(cString: strerror(errno)))",
             exitStatus: 74
         )
     }
@@ -213,10 +214,18 @@ struct NodeFiles: Sendable {
     /// One process per data folder. The lock goes with the process.
     private static func lock(_ directory: String) throws {
         let descriptor = open(directory + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
-        guard descriptor >= 0, flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
+        guard descriptor >= 0 else {
+            let reason = String(cString: strerror(errno))
+            throw StartFailure(
+                "E-DISK-IO",
+                "Cannot open the lock file in the data directory \(directory): \(reason)",
+                exitStatus: 74
+            )
+        }
+        guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
             throw StartFailure(
                 "E-NODE-LOCKED",
-                "another process uses \(directory): stop it first",
+                "Another process is using the data directory \(directory). Stop it first.",
                 exitStatus: 75
             )
         }
@@ -230,7 +239,11 @@ struct NodeFiles: Sendable {
         defer { if descriptor >= 0 { Glibc.close(descriptor) } }
         guard descriptor >= 0, fsync(descriptor) == 0 else {
             let why = String(cString: strerror(errno))
-            throw StartFailure("E-DISK-IO", "cannot sync \(folder): \(why)", exitStatus: 74)
+            throw StartFailure(
+                "E-DISK-IO",
+                "Cannot sync the directory \(folder): \(why)",
+                exitStatus: 74
+            )
         }
     }
 
@@ -258,7 +271,11 @@ struct NodeFiles: Sendable {
     static func folders(in path: String) throws -> [String] {
         guard let listing = opendir(path) else {
             let why = String(cString: strerror(errno))
-            throw StartFailure("E-DISK-IO", "cannot list \(path): \(why)", exitStatus: 74)
+            throw StartFailure(
+                "E-DISK-IO",
+                "Cannot list the directory \(path): \(why)",
+                exitStatus: 74
+            )
         }
         defer { closedir(listing) }
         var names: [String] = []

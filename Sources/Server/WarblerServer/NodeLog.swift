@@ -16,7 +16,8 @@ struct NodeLog: Sendable {
             guard let opened = LogSink(file: file) else {
                 throw StartFailure(
                     "E-DISK-IO",
-                    "cannot write the log file \(file)",
+                    "Cannot open the log file \(file) for writing. Check `logging.file` "
+                        + "and the permissions of its directory.",
                     exitStatus: 74
                 )
             }

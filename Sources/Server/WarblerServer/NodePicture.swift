@@ -7,6 +7,7 @@ import Homeserver
 import KeyValue
 import Media
 import MultiRaft
+import Observability
 import Partitions
 import Primitives
 import Reading
@@ -62,15 +63,15 @@ struct NodePicture: Sendable {
         let readiness = health.report.object ?? []
         return .object(
             readiness + [
-                .init("version", .string(Warblerd.version)),
+                .init("version", .string(BuildInfo.version)),
                 .init("server_name", .string(node.serverName)),
-                .init("ready_since", .string(utc(milliseconds: started))),
+                .init("started_at", .integer(Int64(started))),
                 .init(
                     "uptime_seconds",
                     .integer(Int64((max(wallMilliseconds(), started) - started) / 1_000))
                 ),
                 .init("connections", .integer(Int64(http.connectionsOpen))),
-                .init("requests_under_way", .integer(Int64(http.requestsInFlight))),
+                .init("requests_in_flight", .integer(Int64(http.requestsInFlight))),
                 .init("waiting_syncs", .integer(Int64(gateway.waitingSyncs))),
                 .init(
                     "to_device_messages_dropped",
@@ -79,7 +80,7 @@ struct NodePicture: Sendable {
                 .init("log", try logFigures()),
                 .init("state", try stateFigures()),
                 .init("disk", diskFigures),
-                .init("uploaded_files", keeper.figures),
+                .init("media", keeper.figures),
                 .init("keys", try keyFigures()),
                 .init(
                     "security",
@@ -100,9 +101,9 @@ struct NodePicture: Sendable {
         let counters = node.storageStatistics
         return [
             "disk_bytes": try bytes(of: files.log),
-            "entries": .integer(Int64(counters.entries)),
-            "syncs": .integer(Int64(counters.syncs)),
-            "bytes": .integer(Int64(counters.bytes)),
+            "entries_written": .integer(Int64(counters.entries)),
+            "fsyncs": .integer(Int64(counters.syncs)),
+            "written_bytes": .integer(Int64(counters.bytes)),
         ]
     }
 
@@ -112,7 +113,7 @@ struct NodePicture: Sendable {
             "disk_bytes": try bytes(of: files.state),
             "unflushed_entries": .integer(Int64(unflushed.entries)),
             "unflushed_bytes": .integer(Int64(unflushed.bytes)),
-            "last_flush": upkeep.lastFlush.map { .string(utc(milliseconds: $0)) } ?? .null,
+            "last_flush_at": upkeep.lastFlush.map { .integer(Int64($0)) } ?? .null,
         ]
     }
 
@@ -130,11 +131,11 @@ struct NodePicture: Sendable {
         let current = ring.current(.data)
         return [
             "data_epoch": .integer(Int64(current.epoch)),
-            "created": .string(utc(milliseconds: current.createdMilliseconds)),
+            "created_at": .integer(Int64(clamping: current.createdMilliseconds)),
             "data_epochs": .integer(Int64(ring.epochs(of: .data).count)),
-            "next_rotation": .string(utc(milliseconds: rotation.due)),
+            "next_rotation_at": .integer(Int64(clamping: rotation.due)),
             "wrap_epoch": .integer(Int64(node.keys.ring.wrapper.epoch.number)),
-            "erasure_waits_for": try rings.erasure().nodes,
+            "erasure_pending_nodes": try rings.erasure().nodes,
         ]
     }
 
@@ -144,9 +145,9 @@ struct NodePicture: Sendable {
                 [
                     "partition": .string(one.partition.description),
                     "leader": .bool(one.isLeader), "term": .integer(Int64(one.term.raw)),
-                    "last": .integer(Int64(one.last.raw)),
-                    "commit": .integer(Int64(one.committed.raw)),
-                    "applied": .integer(Int64(one.applied.raw)),
+                    "last_index": .integer(Int64(one.last.raw)),
+                    "commit_index": .integer(Int64(one.committed.raw)),
+                    "applied_index": .integer(Int64(one.applied.raw)),
                 ]
             }
         )

@@ -16,16 +16,16 @@ struct OfflineCommand {
     func run(_ configuration: Configuration, _ mode: StoreMode) throws {
         let arguments: AdminValue
         do { arguments = try AdminValue(parsing: argumentsText) } catch {
-            throw ValidationError("--arguments is not JSON: \(error)")
+            throw ValidationError("--arguments is not valid JSON: \(error)")
         }
         if name == "ldap.check" { return try tryDirectory(configuration) }
         let directory = configuration.data.directory
         // To open them is to make them.
         guard NodeFiles.hasLog(directory) || RecoveredFolder.isPending(in: directory) else {
             throw StartFailure(
-                "E-DISK-DAMAGED",
-                "there is no log in \(directory): is it the right folder, and is its disk mounted? Nothing was "
-                    + "changed",
+                "E-DISK-CORRUPT",
+                "The data directory \(directory) contains no log. Check `data.directory` and that the "
+                    + "disk is mounted. Nothing was changed.",
                 exitStatus: 74
             )
         }
@@ -64,7 +64,7 @@ struct OfflineCommand {
     /// For who has yet to start a node with these settings: needs no data.
     private func tryDirectory(_ configuration: Configuration) throws {
         guard let settings = LDAPSettings(configuration.ldap) else {
-            throw ValidationError("the configuration names no directory")
+            throw ValidationError("LDAP is not configured. Set `ldap.uris`.")
         }
         let directory = LDAPDirectory(settings)
         defer { directory.stop() }
@@ -72,7 +72,10 @@ struct OfflineCommand {
             try blocking { try await directory.check() }
             print(AdminReply.result([:]).line)
         } catch {
-            print(AdminReply.failure(AdminFailure(code: "E-LDAP-AWAY", message: "\(error)")).line)
+            print(
+                AdminReply.failure(AdminFailure(code: "E-LDAP-UNREACHABLE", message: "\(error)"))
+                    .line
+            )
             throw ExitCode(1)
         }
     }
@@ -92,7 +95,7 @@ struct OfflineCommand {
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
         if let found = try? tools(files, files.log).verify(request, progress),
-            found["damaged"]?.array?.isEmpty == true
+            found["corrupt"]?.array?.isEmpty == true
         {
             return found
         }

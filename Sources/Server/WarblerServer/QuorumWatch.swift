@@ -37,12 +37,12 @@ final class QuorumWatch: @unchecked Sendable {
             health.add(.noQuorum)
             logger.record(
                 .error,
-                "most partitions have no leader: this node waits for a majority of the nodes",
+                "quorum lost; most partitions have no leader",
                 [.code: "E-CLUSTER-QUORUM"]
             )
         } else {
             health.remove(.noQuorum)
-            logger.record(.notice, "a majority of the nodes is there again")
+            logger.record(.notice, "quorum restored")
         }
     }
 

@@ -56,7 +56,8 @@ struct RebuildCheck {
         guard let result else {
             throw AdminFailure(
                 code: "unavailable",
-                message: "the rows are being compared already: ask again when that is done"
+                message:
+                    "A rebuild check or restore drill is already running. Try again when it has finished."
             )
         }
         return result
@@ -88,8 +89,8 @@ struct RebuildCheck {
             let end = try StateReader(rebuilt.space(of: partition), view).applied?.index ?? .zero
             try rebuilt.fold(partition, of: log, upTo: end) { index, last in
                 try progress([
-                    "folding": .string(partition.description),
-                    "index": .integer(Int64(index.raw)), "of": .integer(Int64(last.raw)),
+                    "replaying": .string(partition.description),
+                    "index": .integer(Int64(index.raw)), "last_index": .integer(Int64(last.raw)),
                 ])
             }
             try progress([
@@ -106,16 +107,21 @@ struct RebuildCheck {
             rows: view,
             other: fresh,
             rebuilt: rebuilt,
-            absent: "not in the rebuilt rows"
+            absent: "missing from the rebuilt state store"
         )
         try compare(live, isWhole: true, &differences, &rows, compared)
         var ignored: UInt64 = 0
-        let again = Side(rows: fresh, other: view, rebuilt: rebuilt, absent: "not in the live rows")
+        let again = Side(
+            rows: fresh,
+            other: view,
+            rebuilt: rebuilt,
+            absent: "missing from the live state store"
+        )
         // What differs was told from the other side.
         try compare(again, isWhole: false, &differences, &ignored, compared)
         return [
             "equal": .bool(differences.isEmpty), "entries": .integer(Int64(rebuilt.entries)),
-            "rows": .integer(Int64(rows)), "first": differences.first ?? .null,
+            "rows": .integer(Int64(rows)), "first_difference": differences.first ?? .null,
             "differences": .array(differences),
         ]
     }
@@ -178,7 +184,7 @@ struct RebuildCheck {
                 if count.isMultiple(of: Self.rowsPerProgress) { try progress(count) }
                 let twin = try side.other.get(key, in: .state)
                 if let twin, !isWhole || twin == Array(value) { return true }
-                found.append(Self.difference(key, twin == nil ? side.absent : "differs"))
+                found.append(Self.difference(key, twin == nil ? side.absent : "the values differ"))
                 return found.count < Self.differencesMax
             } catch {
                 failure = error
@@ -201,7 +207,7 @@ struct RebuildCheck {
         return [
             "table": .string(table.map { "\($0)" } ?? "unknown"),
             "partition": .string(space?.partition.description ?? "-"),
-            "what": .string(what),
+            "problem": .string(what),
             "key": .string(hex.prefix(Self.keyBytesShown).joined()),
         ]
     }

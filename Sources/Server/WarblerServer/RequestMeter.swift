@@ -45,7 +45,7 @@ final class RequestMeter: Sendable {
                 String(kind.status)
             ),
             seconds: kind.template.hasSuffix("/sync")
-                ? nil : metrics.histogram(.httpSeconds, kind.template)
+                ? nil : metrics.histogram(.httpRequestDuration, kind.template)
         )
     }
 }

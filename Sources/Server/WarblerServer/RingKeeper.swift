@@ -24,8 +24,9 @@ final class RingKeeper<Ring: SealedRing>: Sendable {
             guard isNew else {
                 throw KeyError(
                     .ringMissing,
-                    "the data folder has a log but no \(Ring.kind.fileName)",
-                    remedy: "put keys/\(Ring.kind.fileName) back from a backup of this node"
+                    "The data directory contains a log, but the key ring \(Ring.kind.fileName) is missing",
+                    remedy:
+                        "Restore keys/\(Ring.kind.fileName) from a copy of this node's data directory"
                 )
             }
             inUse = Mutex(try file.create(root: root, milliseconds: wallMilliseconds()))

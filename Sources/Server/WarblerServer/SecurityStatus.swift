@@ -24,7 +24,7 @@ struct SecurityStatus {
             "login_page": .bool(configuration.oauthObstacle == nil),
             "registration": .string(server.registration.rawValue),
             "encrypt_new_rooms": .string(server.encryptNewRooms.rawValue),
-            "directory_without_login": .bool(server.directoryWithoutLogin),
+            "public_room_directory": .bool(server.directoryWithoutLogin),
             "public_profiles": .bool(server.publicProfiles),
             "token_in_query": .bool(configuration.network.tokenInQuery),
             "trusted_proxies": .array(
@@ -55,7 +55,7 @@ struct SecurityStatus {
             "Clients receive original images instead of thumbnails. Install libvips-tools and "
                 + "restart the node."
         case .noSandbox(let reason):
-            "No thumbnails are served, because the decoder's sandbox is unavailable: \(reason)."
+            "Thumbnails are disabled because the sandbox for the image decoder is unavailable: \(reason)."
         }
     }
 
@@ -65,15 +65,15 @@ struct SecurityStatus {
     static func checkCertificateFiles(of configuration: Configuration) throws(StartFailure) {
         let files = [
             ("audit.syslog_ca_file", configuration.audit.syslogAuthorityFile),
-            ("audit.syslog_identity_file", configuration.audit.syslogIdentityFile),
+            ("audit.syslog_client_certificate_file", configuration.audit.syslogIdentityFile),
             ("ldap.ca_file", configuration.ldap.authorityFile),
         ]
         for case (let key, let path?) in files
         where TextFile.read(path)?.contains("CERTIFICATE-----") != true {
             throw StartFailure(
                 "E-CONFIG",
-                "Cannot read a PEM certificate from \(path), which `\(key)` names. Check that the file "
-                    + "exists and that the server's user can read it.",
+                "Cannot read a PEM certificate from \(path) (`\(key)`). Check that the file exists "
+                    + "and that the user that runs the server can read it.",
                 exitStatus: 78
             )
         }

@@ -64,12 +64,12 @@ final class Service: Sendable {
     /// Returns when the node was told to stop and has.
     func run() throws {
         if mode.isBench {
-            logger.record(.warning, "benchmark mode: limits are lifted, never use this for data")
+            logger.record(.warning, "benchmark mode; limits are disabled, do not use in production")
         }
         let (logger, health) = (self.logger, self.health)
         let directory = configuration.data.directory
         let signals = Signals {
-            logger.record(.info, "stopped while it was starting")
+            logger.record(.info, "stopped during startup")
             RecoveredFolder.startAnewIfPending(in: directory)
             _exit(0)
         }
@@ -90,7 +90,7 @@ final class Service: Sendable {
             } else {
                 logger.record(
                     .critical,
-                    "the node stops because its storage failed",
+                    "storage failure; stopping the node",
                     [.code: code, .reason: reason]
                 )
             }
@@ -98,10 +98,10 @@ final class Service: Sendable {
         }
         try SecurityStatus.checkCertificateFiles(of: configuration)
         try NodeFiles.claim(configuration, mode)
-        metrics.registerProcess(version: Warblerd.version)
+        metrics.registerProcess(version: BuildInfo.version)
         metrics.gauge(.ready) { health.isReady ? 1 : 0 }
-        metrics.gauge(.replayEntriesLeft) { Double(health.replay.left) }
-        metrics.gauge(.partitionsOutOfService) { Double(health.faults.count) }
+        metrics.gauge(.replayEntriesRemaining) { Double(health.replay.left) }
+        metrics.gauge(.partitionsUnavailable) { Double(health.faults.count) }
         let door = try FrontDoor(configuration, health, metrics, logger)
         let reload = Reload(
             running: configuration,
@@ -130,7 +130,7 @@ final class Service: Sendable {
                 for: .serving,
                 infoLog: { level, line in
                     guard level == .error || level == .warning else { return }
-                    logger.record(.warning, "storage", [.reason: LogValue(line)])
+                    logger.record(.warning, "storage warning", [.reason: LogValue(line)])
                 },
                 backgroundError: { fatal($0) }
             )
@@ -138,14 +138,14 @@ final class Service: Sendable {
         for warning in files.root.warnings {
             logger.record(
                 .warning,
-                "a risk with the root key",
-                [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.message)]
+                "insecure root key location",
+                [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.fullMessage)]
             )
         }
         for warning in files.nodeRing.warnings + files.clusterRing.warnings {
             logger.record(
                 .warning,
-                "a file of a key ring is damaged: the other one is used",
+                "key ring file is corrupt or missing; using its second copy",
                 [.code: LogValue(warning.code.rawValue), .reason: LogValue(warning.message)]
             )
         }
@@ -248,7 +248,7 @@ final class Service: Sendable {
         }
         signals.serve()
         health.remove(.replaying)
-        logger.record(.info, "ready", [.version: LogValue(Warblerd.version)])
+        logger.record(.info, "ready", [.version: LogValue(BuildInfo.version)])
         signals.waitForStop()
         logger.record(.info, "stopping")
         health.add(.draining)
@@ -363,8 +363,11 @@ final class Service: Sendable {
         guard newest.milliseconds > wallMilliseconds() + Self.timeBehindMax else { return }
         logger.record(
             .warning,
-            "the machine's time is behind the log",
-            [.code: "E-NODE-TIME", .reason: LogValue("the log's newest time is \(utc(newest))")]
+            "system clock is behind the log",
+            [
+                .code: "E-CLOCK-BEHIND-LOG",
+                .reason: LogValue("the latest log entry has the timestamp \(utc(newest))"),
+            ]
         )
     }
 
@@ -374,11 +377,11 @@ final class Service: Sendable {
         _ gateway: Gateway,
         _ disk: DiskReserve
     ) {
-        metrics.counter(.logSyncs) { Int(node.storageStatistics.syncs) }
-        metrics.counter(.logEntries) { Int(node.storageStatistics.entries) }
-        metrics.counter(.logAppendedBytes) { Int(node.storageStatistics.bytes) }
+        metrics.counter(.logSyncs) { Double(node.storageStatistics.syncs) }
+        metrics.counter(.logEntries) { Double(node.storageStatistics.entries) }
+        metrics.counter(.logAppendedBytes) { Double(node.storageStatistics.bytes) }
         metrics.gauge(.syncWaiters) { Double(gateway.waitingSyncs) }
-        metrics.counter(.messagesDropped) { gateway.reading.messagesDropped }
+        metrics.counter(.messagesDropped) { Double(gateway.reading.messagesDropped) }
         metrics.gauge(.diskFreeBytes) { Double(disk.freeBytes) }
         metrics.gauge(.diskState) { Double(disk.level.rawValue) }
         metrics.gauge(.keyEpoch) { Double(files.nodeRing.ring.current(.data).epoch) }
@@ -448,7 +451,11 @@ final class Service: Sendable {
             // Rows that are not what was written: nothing more is served from them.
             damaged: { fatal($0) },
             failed: { error in
-                logger.record(.error, "rows cannot be read", [.reason: LogValue("\(error)")])
+                logger.record(
+                    .error,
+                    "cannot read the state store",
+                    [.reason: LogValue("\(error)")]
+                )
             }
         )
         return Gateway(
@@ -460,7 +467,7 @@ final class Service: Sendable {
             report: { error, template in
                 logger.record(
                     .error,
-                    "a request failed",
+                    "request failed",
                     [.route: LogValue(template), .reason: LogValue("\(error)")]
                 )
             }
@@ -482,8 +489,8 @@ final class Service: Sendable {
             isAlone: { node.isAlone },
             perform: { (try? await gateway.perform($0, in: $1)) != nil }
         )
-        metrics.counter(.pushRequests) { pushing.requests }
-        metrics.counter(.pushFailures) { pushing.failures }
+        metrics.counter(.pushRequests) { Double(pushing.requests) }
+        metrics.counter(.pushFailures) { Double(pushing.failures) }
         return pushing
     }
 
@@ -522,8 +529,8 @@ final class Service: Sendable {
         let rings = ClusterRings(node, files, noteRemoval: { try cluster.noteRemoval() }) { error in
             logger.record(
                 .error,
-                "destroyed keys are not unrecoverable yet",
-                [.code: "E-KEY-051", .reason: LogValue("\(error)")]
+                "key erasure is incomplete",
+                [.code: "E-KEY-ERASURE-PENDING", .reason: LogValue("\(error)")]
             )
         }
         _ = rings.thread.follow { step in
@@ -531,13 +538,13 @@ final class Service: Sendable {
             case .epochsDropped(let epoch):
                 logger.record(
                     .notice,
-                    "this node opens no destroyed key any more",
-                    [.status: LogValue("wrap epochs below \(epoch) are dropped")]
+                    "key erasure completed on this node",
+                    [.status: LogValue("deleted the wrap keys of all epochs before \(epoch)")]
                 )
             case .ringsDestroyed:
                 logger.record(
                     .critical,
-                    "this node was removed from its cluster, and its key rings are destroyed",
+                    "node removed from the cluster; key rings destroyed",
                     [.code: "E-NODE-REMOVED"]
                 )
                 // The others wait to hear of it. Then what is under way is finished, and nothing here can be
@@ -573,7 +580,7 @@ final class Service: Sendable {
         } catch {
             throw StartFailure(
                 "E-LISTEN",
-                "\(configuration.adminSocketPath): \(error)",
+                "Cannot listen on the admin socket \(configuration.adminSocketPath): \(error)",
                 exitStatus: 78
             )
         }

@@ -46,8 +46,11 @@ extension GatewaySettings {
         callsURL = configuration.calls.livekitServiceURL
         hasGatewaysInside = !configuration.push.gatewaysInside.isEmpty
         secondFactorFor =
-            SecondFactorFor(rawValue: configuration.effectiveSecondFactorPolicy.rawValue)
-            ?? .everybody
+            switch configuration.effectiveSecondFactorPolicy {
+            case .nobody: .nobody
+            case .administrators: .administrators
+            case .everybody, .auto: .everybody
+            }
         renewedTokenMilliseconds = UInt64(configuration.server.accessTokenSeconds) * 1_000
         passwordCharactersMin = configuration.passwords.charactersMin
         passwordCost = PasswordCost(
@@ -170,6 +173,8 @@ extension GatewaySettings.Rates {
             case .bytesPerDay: .init(perDay: configuration.limits.megabytesPerUserPerDay << 20)
             case .strangerLoginsPerDay:
                 .init(perDay: configuration.limits.strangerLoginsPerUserPerDay)
+            // The raw value is sent between nodes, so it differs from the name of the setting.
+            case .strangerLogin: .init(configuration.rateLimits["unknown_network_login"])
             case .refused: .init(perSecond: 5, burst: 20)
             default: .init(configuration.rateLimits[kind.rawValue])
             }

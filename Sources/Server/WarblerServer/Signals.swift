@@ -72,7 +72,7 @@ struct Reload: Sendable {
             log.reload(fresh)
             logger.record(
                 .notice,
-                "the log's settings were read again",
+                "logging settings reloaded",
                 [.level: LogValue(fresh.logging.level.rawValue)]
             )
             let pending = fresh.keysRequiringRestart(since: running)
@@ -86,18 +86,18 @@ struct Reload: Sendable {
         } catch {
             logger.record(
                 .error,
-                "the new configuration was refused: the old one stays",
+                "configuration reload failed; keeping the previous configuration",
                 [.code: "E-CONFIG", .reason: LogValue("\(error)")]
             )
         }
         guard usesTLS else { return }
         do {
             try server.reloadTLS()
-            logger.record(.notice, "the certificate was read again")
+            logger.record(.notice, "TLS certificate reloaded")
         } catch {
             logger.record(
                 .error,
-                "the new certificate was refused: the old one stays",
+                "TLS certificate reload failed; keeping the previous certificate",
                 [.code: "E-TLS", .reason: LogValue("\(error)")]
             )
         }

@@ -15,7 +15,7 @@ struct StartFailure: Error, CustomStringConvertible {
     /// What is to be done, where that depends on who else has the data.
     private var wayOut: String?
 
-    var message: String { wayOut.map { "\(cause): \($0)" } ?? cause }
+    var message: String { wayOut.map { "\(cause). \($0)" } ?? cause }
     var description: String { "\(code): \(message)" }
 
     init(_ code: String, _ cause: String, wayOut: String? = nil, exitStatus: Int32) {
@@ -29,17 +29,13 @@ struct StartFailure: Error, CustomStringConvertible {
         switch error {
         case let error as StartFailure: self = error
         case let error as KeyError:
-            self.init(
-                error.code.rawValue,
-                "\(error.message) (\(error.remedy))",
-                exitStatus: error.exitStatus
-            )
+            self.init(error.code.rawValue, error.fullMessage, exitStatus: error.exitStatus)
         case let error as StoreError: self.init(error)
         case LogError.store(let error): self.init(error)
         case LogError.damaged(let partition, let index, let why):
             self.init(
-                "E-LOG-HOLE",
-                "record \(index) of partition \(partition) is damaged: \(why)",
+                "E-LOG-CORRUPT",
+                "Log entry \(index) of partition \(partition) is corrupt: \(why)",
                 wayOut: Self.byBackup,
                 exitStatus: 74
             )
@@ -47,71 +43,76 @@ struct StartFailure: Error, CustomStringConvertible {
         case NodeError.onlyVoterLost(let findings, copiesAt: let other):
             self.init(
                 "E-CLUSTER-VOTER",
-                "what this node had promised of \(findings.count) partitions is lost, and nobody else votes. Node "
-                    + "\(other) has copies: say `warbler cluster recover` there. Nothing was deleted here",
+                "This node is the only voter, and it has lost acknowledged writes in "
+                    + "\(findings.count) partitions. Node \(other) has replicas of them. Run "
+                    + "`warbler cluster recover` on that node. Nothing was deleted on this node.",
                 exitStatus: 74
             )
         case let error as LogDamage: self.init(lost: error.findings, files: error.files)
         case let error as LogTableDamage:
             self.init(
-                "E-DISK-DAMAGED",
-                "a table of the log is damaged (\(error.error.message)); nothing was changed",
+                "E-DISK-CORRUPT",
+                "A table file of the log database is corrupt (\(error.error.message)). "
+                    + "Nothing was changed",
                 wayOut: Self.byBackup,
                 exitStatus: 74
             )
         case let error as LogDatabaseMissing:
             self.init(
-                "E-DISK-DAMAGED",
-                "\(error.path)/CURRENT is missing, and records were stored there: put the folder "
-                    + "back as it was; nothing was changed",
+                "E-DISK-CORRUPT",
+                "\(error.path)/CURRENT is missing, although this node has stored log "
+                    + "entries there. Nothing was changed. Restore the original contents of the "
+                    + "directory.",
                 exitStatus: 74
             )
         case is DiskStalled:
             self.init(
                 "E-DISK-STALLED",
-                "the log's disk has not finished a sync for 20 s",
+                "A sync of the log did not complete within 20 seconds. Check the disk.",
                 exitStatus: 74
             )
         case is HostStalled:
             self.init(
                 "E-NODE-STALLED",
-                "the thread that runs all partitions has made no progress for 20 s",
+                "The Raft scheduler thread has made no progress for 20 seconds.",
                 exitStatus: 74
             )
         case let error as RolledBackDisks:
             self.init(
                 "E-NODE-ROLLBACK",
-                "another node was told more than the disks of this one know (it is start "
-                    + "\(error.start)): they are of the past, or somebody runs a copy of them",
+                "Another node has seen a later state of this node than its data directory "
+                    + "contains (boot epoch \(error.start)). Either the directory was rolled "
+                    + "back to an older copy, or a second process is running on a copy of it. "
+                    + "Stop any such process, then start this node again.",
                 exitStatus: 74
             )
         case let error as UnfoldableRecord:
             self.init(
-                "E-LOG-HOLE",
-                "record \(error.index) of partition \(error.partition) is damaged, and its rows "
-                    + "must still be folded",
+                "E-LOG-CORRUPT",
+                "Log entry \(error.index) of partition \(error.partition) is corrupt and "
+                    + "has not been applied to the state store",
                 wayOut: Self.byBackup,
                 exitStatus: 74
             )
         case let error as DecodeError:
             self.init(
                 "E-LOG-UNREADABLE",
-                "a record or a row cannot be read by this release: \(error)",
+                "This release cannot decode a log entry or a row of the state store: \(error)",
                 exitStatus: 74
             )
         case let error as RowsBehindLog:
             self.init(
-                "E-NODE-AMNESIA",
-                "the log of partition \(error.partition) begins behind \(error.base), and its rows "
-                    + "end before that",
+                "E-LOG-TRUNCATED",
+                "The log of partition \(error.partition) starts after entry \(error.base), "
+                    + "but the state store has not applied all entries up to that point",
                 wayOut: Self.byBackup,
                 exitStatus: 74
             )
         case let error as UnreadableChange:
             self.init(
                 "E-NODE-VERSION",
-                "record \(error.index) of partition \(error.partition) changes who its members "
-                    + "are in a way that this release does not know: \(error.reason)",
+                "Log entry \(error.index) of partition \(error.partition) contains a "
+                    + "membership change that this release does not support: \(error.reason)",
                 exitStatus: 78
             )
         default: self.init("E-NODE-START", "\(error)", exitStatus: 74)
@@ -119,46 +120,54 @@ struct StartFailure: Error, CustomStringConvertible {
     }
 
     private static let byBackup =
-        "a backup has it whole (Deploy/run --restore). `warbler log verify` names all that is damaged, "
-        + "`warbler log accept-loss` goes on without it"
+        "Run `warbler log verify` to list the affected entries. Then restore a backup with "
+        + "`Deploy/run --restore`, or run `warbler log accept-loss` to continue without "
+        + "those entries."
 
     /// Why a partition is out of service. Nobody is sent to a backup for what is on its way.
     init(_ fault: PartitionFault) {
         self.init(fault.cause)
         guard fault.isShared else { return }
-        wayOut = "this node fetches it from the others, see `warbler cluster status`"
+        wayOut =
+            "This node is copying the data from other nodes. Run `warbler cluster status` to "
+            + "see the progress."
     }
 
     private init(lost findings: [LogFinding], files: [DatabaseCopy.Damage] = []) {
-        var code = "E-LOG-HOLE"
+        var code = "E-LOG-CORRUPT"
         var texts: [String] = []
         for finding in findings {
             switch finding.verdict {
             case .clean: continue
             case .hole(let indexes):
                 let first = indexes.first.map { "\($0)" } ?? "?"
-                texts.append("partition \(finding.partition): record \(first) is damaged")
+                texts.append("partition \(finding.partition): log entry \(first) is corrupt")
             case .amnesia(let why):
-                if why != .markMissing || code == "E-LOG-HOLE" {
-                    code = why == .markMissing ? "E-NODE-MARK" : "E-NODE-AMNESIA"
+                if why != .markMissing || code == "E-LOG-CORRUPT" {
+                    code = why == .markMissing ? "E-NODE-WATERMARK" : "E-LOG-TRUNCATED"
                 }
                 texts.append("partition \(finding.partition): \(why)")
             }
         }
-        texts = files.map { "log/\($0), and nothing is lost once that is put right" } + texts
+        texts = files.map { "log/\($0) (no data is lost if you restore this file)" } + texts
         let shown = texts.prefix(3).joined(separator: "; ")
         let more = texts.count > 3 ? "; and \(texts.count - 3) more" : ""
-        self.init(code, shown + more, wayOut: Self.byBackup, exitStatus: 74)
+        self.init(
+            code,
+            "The log failed verification: " + shown + more,
+            wayOut: Self.byBackup,
+            exitStatus: 74
+        )
     }
 
     init(_ error: StoreError) {
         switch error.code {
-        case .wrongKey: self.init("E-KEY-010", error.message, exitStatus: 78)
-        case .unknownEpoch: self.init("E-KEY-020", error.message, exitStatus: 78)
-        case .plaintext: self.init("E-KEY-021", error.message, exitStatus: 78)
+        case .wrongKey: self.init("E-KEY-MISMATCH", error.message, exitStatus: 78)
+        case .unknownEpoch: self.init("E-KEY-UNKNOWN-EPOCH", error.message, exitStatus: 78)
+        case .plaintext: self.init("E-KEY-PLAINTEXT-FILE", error.message, exitStatus: 78)
         case .noSpace: self.init("E-DISK-FULL", error.message, exitStatus: 74)
         case .ioError: self.init("E-DISK-IO", error.message, exitStatus: 74)
-        default: self.init("E-DISK-DAMAGED", error.description, exitStatus: 74)
+        default: self.init("E-DISK-CORRUPT", error.description, exitStatus: 74)
         }
     }
 }

@@ -22,7 +22,7 @@ enum TextFile {
     static func write(_ text: String, to path: String) throws {
         func failure() -> StartFailure {
             let why = String(cString: strerror(errno))
-            return StartFailure("E-DISK-IO", "cannot write \(path): \(why)", exitStatus: 74)
+            return StartFailure("E-DISK-IO", "Cannot write \(path): \(why)", exitStatus: 74)
         }
         guard let file = fopen(path + ".new", "w") else { throw failure() }
         let isWritten = fputs(text, file) >= 0 && fflush(file) == 0 && fsync(fileno(file)) == 0

@@ -91,7 +91,7 @@ final class Upkeep: @unchecked Sendable {
             guard count > 0 else { return }
             logger.record(
                 .notice,
-                "rows of an older layout were removed",
+                "deleted state store data in an obsolete format",
                 [.count: LogValue(count)]
             )
         } catch {
@@ -99,7 +99,7 @@ final class Upkeep: @unchecked Sendable {
             if let error = error as? StoreError, [.closed, .busy].contains(error.code) { return }
             logger.record(
                 .warning,
-                "rows of an older layout are still there: the next start removes them",
+                "cannot delete state store data in an obsolete format; will retry at the next start",
                 [.reason: LogValue("\(error)")]
             )
         }
@@ -124,17 +124,17 @@ final class Upkeep: @unchecked Sendable {
         guard changed else { return }
         node.note(level)
         switch level {
-        case .enough: logger.record(.notice, "the disk has space again: writes resume")
+        case .enough: logger.record(.notice, "disk space recovered; accepting writes")
         case .low:
             logger.record(
                 .error,
-                "the disk is nearly full: this node records nothing new that it leads",
+                "disk space low; rejecting writes to partitions led by this node",
                 [.code: "E-DISK-LOW"]
             )
         case .critical:
             logger.record(
                 .error,
-                "the disk is almost full: redactions and logouts are refused too",
+                "disk space critical; also rejecting redactions and logouts",
                 [.code: "E-DISK-CRITICAL"]
             )
         }
@@ -145,7 +145,7 @@ final class Upkeep: @unchecked Sendable {
             let failure = StartFailure(fault)
             logger.record(
                 fault.isShared ? .error : .critical,
-                "a partition is out of service, the others go on",
+                "partition unavailable",
                 [
                     .partition: LogValue(fault.partition.description),
                     .code: LogValue(failure.code), .reason: LogValue(failure.message),
@@ -161,9 +161,9 @@ final class Upkeep: @unchecked Sendable {
         for refused in trouble.refused where !isBehind {
             logger.record(
                 .error,
-                "another node's clock is too far ahead: what it says is refused",
+                "peer clock is too far ahead; rejecting its messages",
                 [
-                    .code: "E-NODE-CLOCK", .node: LogValue(refused.replica.node),
+                    .code: "E-CLOCK-SKEW", .node: LogValue(refused.replica.node),
                     .reason: LogValue("\(refused.aheadMilliseconds) ms ahead"),
                 ]
             )
@@ -171,8 +171,11 @@ final class Upkeep: @unchecked Sendable {
         if let ahead = trouble.aheadMilliseconds {
             logger.record(
                 .error,
-                "this node's time is not that of the others: it goes by theirs",
-                [.code: "E-NODE-CLOCK", .reason: LogValue("\(-ahead) ms ahead of most")]
+                "clock skew detected; using the time of the majority",
+                [
+                    .code: "E-CLOCK-SKEW",
+                    .reason: LogValue("the local clock is \(-ahead) ms ahead of the majority"),
+                ]
             )
         }
     }
@@ -185,7 +188,7 @@ final class Upkeep: @unchecked Sendable {
             }
         } catch {
             if let error = error as? StoreError, [.closed, .busy].contains(error.code) { return }
-            logger.record(.warning, "the log could not be read", [.reason: LogValue("\(error)")])
+            logger.record(.warning, "log scrub failed", [.reason: LogValue("\(error)")])
         }
     }
 
@@ -215,7 +218,7 @@ final class Upkeep: @unchecked Sendable {
             health.remove(.faulty)
         } catch {
             health.add(.faulty)
-            logger.record(.error, "rows could not be flushed", [.reason: LogValue("\(error)")])
+            logger.record(.error, "cannot flush the state store", [.reason: LogValue("\(error)")])
         }
     }
 
@@ -231,9 +234,9 @@ extension Logger {
     func record(_ finding: LogFinding) {
         record(
             .error,
-            "a record of the log is damaged",
+            "corrupt log entry detected",
             [
-                .code: "E-LOG-HOLE", .partition: LogValue(finding.partition.description),
+                .code: "E-LOG-CORRUPT", .partition: LogValue(finding.partition.description),
                 .reason: LogValue("\(finding.verdict)"),
             ]
         )

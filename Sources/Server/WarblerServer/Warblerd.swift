@@ -9,63 +9,78 @@ import Observability
 /// for.
 @main
 struct Warblerd: ParsableCommand {
-    static let version = "0.1.0"
-
     static let configuration = CommandConfiguration(
         commandName: "warblerd",
-        abstract: "A Warbler node: durable, encrypted messaging over the Matrix API.",
+        abstract: "Run one node of a Warbler Matrix homeserver.",
         discussion: """
-            Exit status: 0 stopped; 64 wrong usage; 74 the disk cannot be trusted; 75 try again \
-            later; 78 the configuration or the keys are wrong.
+            On SIGTERM or SIGINT, the node completes the requests in flight and stops. On SIGHUP, it \
+            reloads the TLS certificate, its private key and the logging settings.
 
-            SIGTERM or SIGINT stops it: requests under way are finished first. SIGHUP lets it read \
-            the certificate, its key and the log's settings again.
+            Exit status:
+              0   The node stopped normally, or the command succeeded.
+              64  The command line is invalid.
+              74  Storage failed or is corrupt.
+              75  A temporary error occurred. Try again later.
+              77  The cluster rejected the join request.
+              78  The configuration or the keys are invalid.
             """,
-        version: version
+        version: BuildInfo.versionLine(of: "warblerd")
     )
 
-    @Option(help: "The configuration file.")
+    @Option(help: ArgumentHelp("Read the configuration from this YAML file.", valueName: "file"))
     var config: String?
 
     @Option(
         name: .customLong("set"),
-        help: "A setting over the file's: SECTION.KEY=VALUE. Repeatable."
+        help: ArgumentHelp(
+            "Override a setting of the configuration file. You can repeat this option.",
+            valueName: "section.key=value"
+        )
     )
     var settings: [String] = []
 
-    @Flag(help: "Check the configuration, say what is wrong with it, and end.")
-    var check = false
+    @Flag(help: "Validate the configuration, print any errors and exit.")
+    var checkConfig = false
 
-    @Flag(help: "Print the configuration with every default and end.")
-    var printDefaultConfiguration = false
+    @Flag(help: "Print a commented configuration file with all default values and exit.")
+    var printDefaultConfig = false
 
     @Flag(
         help: """
-            For benchmarks on loopback only: lifts limits. The data it writes opens in no normal \
-            start.
+            Run in benchmark mode, which disables limits and listens only on loopback addresses. A \
+            data directory created in this mode cannot be used without --bench.
             """
     )
     var bench = false
 
-    @Flag(help: "With --bench: write files without encryption.")
+    @Flag(help: "With --bench: disable file encryption.")
     var benchPlain = false
 
     @Option(
         help: ArgumentHelp(
-            "Make the empty data folder that of a new node of a cluster, say so as JSON, and end.",
-            discussion: "The token is what `warbler cluster add` prints on a node of that cluster.",
+            "Join an existing cluster, print the result as JSON and exit.",
+            discussion: "The data directory must be empty. Run `warbler cluster add` on a cluster "
+                + "member to get a join token. Specify - to read the token from standard input.",
             valueName: "token"
         )
     )
     var join: String?
 
-    @Option(help: "With --join: where other nodes reach this machine, if not where it calls from.")
-    var host = ""
+    @Option(
+        help: ArgumentHelp(
+            "With --join: the address at which other nodes connect to this node.",
+            discussion: "The default is the source address of the join request.",
+            valueName: "host[:port]"
+        )
+    )
+    var advertiseAddress = ""
 
     @Option(
         help: ArgumentHelp(
-            "Make the empty data folder that of a cluster as a backup has it, say so as JSON, and end.",
-            discussion: "The file has the recovery key.",
+            "Restore a backup into the empty data directory, print the result as JSON "
+                + "and exit.",
+            discussion: "The value is the recovery file. The restored node is a single-node "
+                + "cluster, which other nodes can then join.",
             valueName: "file"
         )
     )
@@ -73,15 +88,22 @@ struct Warblerd: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "With --restore: a snapshot, or a folder with backups, if not where the recovery file says. With --join: a snapshot to begin with.",
-            valueName: "place"
+            """
+            With --restore: the snapshot file or backup target (a directory or an rclone \
+            NAME:PATH) to restore from. Defaults to the target in the recovery file that has \
+            the newest data. With --join: a snapshot file that provides the initial data, so \
+            that less data is sent over the network.
+            """,
+            valueName: "source"
         )
     )
     var from: String?
 
     @Option(
         help: ArgumentHelp(
-            "With --restore: the moment to go back to, in UTC, if not the last one.",
+            "With --restore: restore the data as of this time in UTC (point-in-time "
+                + "recovery), for example \"2026-12-24 17:30\". Defaults to the latest time "
+                + "in the backup.",
             valueName: "time"
         )
     )
@@ -89,42 +111,65 @@ struct Warblerd: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "With --restore: bring back what was destroyed after this moment, in UTC; for a week, that can be done.",
+            "With --restore: also restore the encryption keys that were destroyed "
+                + "after this time (UTC), which makes erased users and rooms readable again. "
+                + "A backup target retains destroyed keys for 7 days.",
             valueName: "time"
         )
     )
-    var keysOf: String?
+    var restoreKeysAsOf: String?
 
-    @Option(help: "With --join and --from: the file with the snapshot's recovery key.")
+    @Option(
+        help: ArgumentHelp(
+            "With --join and --from: the recovery file that decrypts the snapshot.",
+            valueName: "file"
+        )
+    )
     var recoveryFile: String?
 
-    @Option(help: "Run one command on the data of a stopped node.")
+    @Option(
+        help: ArgumentHelp(
+            "Run one administration command on the data directory of a stopped node and exit. "
+                + "The warbler CLI uses this option internally.",
+            valueName: "command"
+        )
+    )
     var offline: String?
 
-    @Option(help: "Arguments of the --offline command, as JSON.")
+    @Option(
+        help: ArgumentHelp(
+            "With --offline: the arguments of the command, as a JSON object.",
+            valueName: "json"
+        )
+    )
     var arguments = "{}"
 
     mutating func run() throws {
-        if printDefaultConfiguration {
+        if printDefaultConfig {
             print(Configuration.defaultText)
             return
         }
         let loaded = try load()
-        if check {
-            print("the configuration is right")
+        if checkConfig {
+            print("The configuration is valid.")
             return
         }
         if benchPlain, !bench {
-            throw ValidationError("--bench-plain goes with --bench")
+            throw ValidationError("--bench-plain requires --bench.")
         }
         hardenProcess()
         let mode = StoreMode(isBench: bench, isPlain: benchPlain)
         do {
             if let join {
-                var cluster = JoinCluster(configuration: loaded, mode: mode, line: join, host: host)
+                var cluster = JoinCluster(
+                    configuration: loaded,
+                    mode: mode,
+                    line: join,
+                    host: advertiseAddress
+                )
                 if let from {
                     guard let recoveryFile else {
-                        throw ValidationError("--join with --from needs --recovery-file")
+                        throw ValidationError("--join with --from requires --recovery-file.")
                     }
                     cluster.seed = (from, recoveryFile)
                 }
@@ -136,7 +181,7 @@ struct Warblerd: ParsableCommand {
                     recoveryFile: restore,
                     place: from,
                     moment: to,
-                    keysOf: keysOf
+                    keysOf: restoreKeysAsOf
                 ).run()
             } else if let offline {
                 try OfflineCommand(name: offline, argumentsText: arguments).run(loaded, mode)
@@ -162,7 +207,9 @@ struct Warblerd: ParsableCommand {
         var overrides: [(key: String, value: String)] = []
         for setting in settings {
             guard let equals = setting.firstIndex(of: "=") else {
-                throw ValidationError("--set takes SECTION.KEY=VALUE, not '\(setting)'")
+                throw ValidationError(
+                    "Invalid value '\(setting)' for --set. Use the form SECTION.KEY=VALUE."
+                )
             }
             overrides.append(
                 (String(setting[..<equals]), String(setting[setting.index(after: equals)...]))
@@ -175,7 +222,9 @@ struct Warblerd: ParsableCommand {
         )
         if bench {
             guard loaded.listen.allSatisfy(\.isLoopback) else {
-                throw ValidationError("--bench listens on loopback only")
+                throw ValidationError(
+                    "--bench requires that all listen addresses are loopback addresses."
+                )
             }
             loaded.liftLimitsForBench()
         }
@@ -199,7 +248,9 @@ struct Warblerd: ParsableCommand {
 /// Nothing of this process may reach a core file: it holds keys.
 private func hardenProcess() {
     if !ProcessMemory.forbidDumps() {
-        writeError("warning: the kernel does not keep this process out of core dumps")
+        writeError(
+            "Warning: cannot disable core dumps for this process. A core dump could contain encryption keys."
+        )
     }
     var none = rlimit(rlim_cur: 0, rlim_max: 0)
     setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &none)

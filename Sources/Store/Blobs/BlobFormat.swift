@@ -49,7 +49,7 @@ package struct BlobError: Error, Sendable, CustomStringConvertible {
     /// The disk is needed for other things.
     package static let full = BlobError(.noSpace, "the disk is nearly full")
     /// No other node can be asked for it.
-    package static let nobody = BlobError(.missing, "nobody else has it")
+    package static let nobody = BlobError(.missing, "no other node has the file")
 
     package init(_ cause: Cause, _ description: String) {
         self.cause = cause

@@ -72,7 +72,7 @@ package final class BlobReader: Sendable {
     init(_ file: BlobFile, _ key: SecretKey) throws(BlobError) {
         guard let size = BlobFormat.size(ofFile: file.count),
             try file.read(BlobFormat.beginning.count, at: 0) == BlobFormat.beginning
-        else { throw BlobError(.damaged, "a blob does not begin or end as it should") }
+        else { throw BlobError(.damaged, "the media file has an invalid header or length") }
         self.file = file
         self.key = key
         self.size = size
@@ -104,12 +104,12 @@ package final class BlobReader: Sendable {
                     sealed[start..<end]
                 )
             } catch {
-                throw BlobError(.damaged, "frame \(frame) of a blob: \(error)")
+                throw BlobError(.damaged, "frame \(frame) of the media file is corrupt: \(error)")
             }
         }
         let start = range.lowerBound - first * frameBytes
         guard opened.count >= start + range.count else {
-            throw BlobError(.damaged, "a blob is shorter than it should be")
+            throw BlobError(.damaged, "the media file is truncated")
         }
         if start == 0, opened.count == range.count { return opened }
         return Array(opened[start..<(start + range.count)])

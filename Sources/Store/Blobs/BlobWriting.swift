@@ -50,7 +50,7 @@ struct BlobDraft: ~Copyable {
         swap(&whole, &digest)
         let found = whole.finish()
         guard name == nil || name == found else {
-            throw BlobError(.damaged, "a copy of \(name!) is not what it should be")
+            throw BlobError(.damaged, "the copy of media file \(name!) does not match its digest")
         }
         guard fsync(handle.descriptor) == 0, !early.hasFailed else {
             throw .system("fsync", handle.path)

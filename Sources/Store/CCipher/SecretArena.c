@@ -24,7 +24,7 @@ static void add_chunk(void) {
     uint8_t *whole = mmap(NULL, chunk_count + 2 * page, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS,
                           -1, 0);
     if (whole == MAP_FAILED || mprotect(whole + page, chunk_count, PROT_READ | PROT_WRITE) != 0) {
-        fputs("no memory left for keys\n", stderr);
+        fputs("Cannot allocate memory for encryption keys.\n", stderr);
         abort();
     }
     uint8_t *chunk = whole + page;

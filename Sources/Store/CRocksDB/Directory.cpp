@@ -95,7 +95,7 @@ Status Quarantine(const std::string& directory, const std::string& name) {
         if (rename((directory + "/" + name).c_str(), to.c_str()) != 0) return SystemError(to);
         return Status::OK();
     }
-    return Status::IOError("the quarantine is full: " + place);
+    return Status::IOError("too many files in the quarantine directory: " + place);
 }
 
 }  // namespace
@@ -164,12 +164,12 @@ Status PrepareEncryptedDirectory(const std::string& directory, const Keyring& ke
             if (file.header_bytes == kHeaderBytes && !keyring.Holds(file.header.epoch) &&
                 !HasDamagedHeader(path, keyring)) {
                 return Status::IOError(std::string(kTroubleUnknownEpoch) +
-                                       " no data key of epoch " +
+                                       " the key ring has no data key for epoch " +
                                        std::to_string(file.header.epoch) + ": " + path);
             }
         } else if (!file.is_zero && !file.has_magic_so_far && !HasDamagedHeader(path, keyring)) {
             return Status::IOError(std::string(kTroublePlaintext) +
-                                   " a plaintext file in an encrypted store: " + path);
+                                   " unencrypted file in an encrypted database: " + path);
         }
         if (file.name == "CURRENT" && (file.bytes < kHeaderBytes || file.is_zero)) {
             return Status::Corruption("torn: " + path);

@@ -19,8 +19,8 @@ using rocksdb::IOStatus;
 using rocksdb::Slice;
 
 const char* const kTroubleWrongKey = "header authentication failed";
-const char* const kTroubleUnknownEpoch = "E-KEY-020";
-const char* const kTroublePlaintext = "E-KEY-021";
+const char* const kTroubleUnknownEpoch = "E-KEY-UNKNOWN-EPOCH";
+const char* const kTroublePlaintext = "E-KEY-PLAINTEXT-FILE";
 
 namespace {
 
@@ -40,7 +40,7 @@ bool IsWriteAhead(const std::string& path) { return ClassOfFile(path) == WDB_CLA
 IOStatus RefuseMapped(const FileOptions& options) {
     if (options.use_mmap_reads || options.use_mmap_writes || options.use_direct_reads ||
         options.use_direct_writes) {
-        return IOStatus::InvalidArgument("no mapped or direct I/O in an encrypted store");
+        return IOStatus::InvalidArgument("an encrypted database does not support memory-mapped or direct I/O");
     }
     return IOStatus::OK();
 }
@@ -104,7 +104,7 @@ IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
     if (filled < kHeaderBytes) {
         // A log torn while it was being created holds no record anybody was promised.
         if (is_log) return IOStatus::OK();
-        return IOStatus::Corruption("shorter than its header: " + path);
+        return IOStatus::Corruption("the file header is truncated: " + path);
     }
 
     FileKey key;
@@ -114,7 +114,7 @@ IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
     const bool blames_key = state == HeaderState::kPlaintext ||
                             state == HeaderState::kUnknownEpoch || state == HeaderState::kWrongKey;
     if (blames_key && HasDamagedHeader(path, *keyring_)) {
-        return IOStatus::Corruption("the header is damaged: " + path);
+        return IOStatus::Corruption("the file header is corrupt: " + path);
     }
     switch (state) {
         case HeaderState::kValid:
@@ -123,17 +123,17 @@ IOStatus EncryptedFileSystem::OpenHeader(const std::string& path,
         case HeaderState::kZero:
             // Some file systems keep the length of an unsynced file and lose its bytes.
             if (is_log) return IOStatus::OK();
-            return IOStatus::Corruption("the header is zero: " + path);
+            return IOStatus::Corruption("the file header contains only zeros: " + path);
         case HeaderState::kPlaintext:
             return Trouble(std::string(kTroublePlaintext) +
-                           " a plaintext file in an encrypted store: " + path);
+                           " unencrypted file in an encrypted database: " + path);
         case HeaderState::kUnknownEpoch:
-            return Trouble(std::string(kTroubleUnknownEpoch) + " no data key of epoch " +
+            return Trouble(std::string(kTroubleUnknownEpoch) + " the key ring has no data key for epoch " +
                            std::to_string(fields.epoch) + ": " + path);
         case HeaderState::kWrongKey:
-            return Trouble(std::string(kTroubleWrongKey) + " (wrong key or altered): " + path);
+            return Trouble(std::string(kTroubleWrongKey) + " (wrong key or modified file): " + path);
         case HeaderState::kUnsupported:
-            return IOStatus::NotSupported("the file is from a later release: " + path);
+            return IOStatus::NotSupported("the file was written by a newer release: " + path);
     }
     return IOStatus::Corruption("unreachable");
 }
@@ -188,7 +188,7 @@ IOStatus EncryptedFileSystem::NewWritableFile(const std::string& path, const Fil
     FileKey key;
     if (!keyring_->NewFile(ClassOfFile(path), reinterpret_cast<uint8_t*>(&header[0]), &key,
                            nullptr)) {
-        return IOStatus::IOError("no current data key or no randomness for " + path);
+        return IOStatus::IOError("no current data key or no random bytes available to encrypt " + path);
     }
     std::unique_ptr<FSWritableFile> file;
     IOStatus status = target()->NewWritableFile(path, Buffered(options), &file, debug);
@@ -226,20 +226,20 @@ IOStatus EncryptedFileSystem::ReuseWritableFile(const std::string&, const std::s
                                                 std::unique_ptr<FSWritableFile>* result,
                                                 IODebugContext*) {
     result->reset();
-    return IOStatus::NotSupported("an encrypted file is written once and not reused");
+    return IOStatus::NotSupported("an encrypted file cannot be reused");
 }
 
 IOStatus EncryptedFileSystem::NewRandomRWFile(const std::string&, const FileOptions&,
                                               std::unique_ptr<rocksdb::FSRandomRWFile>* result,
                                               IODebugContext*) {
     result->reset();
-    return IOStatus::NotSupported("an encrypted file is not written in place");
+    return IOStatus::NotSupported("an encrypted file cannot be modified in place");
 }
 
 IOStatus EncryptedFileSystem::NewMemoryMappedFileBuffer(
     const std::string&, std::unique_ptr<rocksdb::MemoryMappedFileBuffer>* result) {
     result->reset();
-    return IOStatus::NotSupported("an encrypted file cannot be mapped");
+    return IOStatus::NotSupported("an encrypted file cannot be memory-mapped");
 }
 
 IOStatus EncryptedFileSystem::GetFileSize(const std::string& path, const IOOptions& options,

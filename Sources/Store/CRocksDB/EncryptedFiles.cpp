@@ -18,7 +18,7 @@ namespace {
 // Encrypted in pieces, so that a thread needs no more than this however large a write is.
 constexpr size_t kPieceBytes = 64 * 1024;
 
-IOStatus CipherFailed() { return IOStatus::IOError("the cipher library failed"); }
+IOStatus CipherFailed() { return IOStatus::IOError("an OpenSSL operation failed"); }
 
 // Decrypts what the base file read, into `scratch`.
 IOStatus Decrypt(const CTRStream& stream, uint64_t offset, Slice* result, char* scratch) {
@@ -104,7 +104,7 @@ EncryptedWritableFile::EncryptedWritableFile(std::unique_ptr<FSWritableFile> fil
       header_(std::move(header)) {}
 
 EncryptedWritableFile::EncryptedWritableFile(std::unique_ptr<FSWritableFile> file)
-    : file_(std::move(file)), refusal_("an encrypted file is written once; this one exists") {}
+    : file_(std::move(file)), refusal_("an existing encrypted file cannot be reopened for writing") {}
 
 IOStatus EncryptedWritableFile::Append(const Slice& data, const IOOptions& options,
                                        IODebugContext* debug) {
@@ -114,7 +114,7 @@ IOStatus EncryptedWritableFile::Append(const Slice& data, const IOOptions& optio
         IOStatus status = file_->Append(header_, options, debug);
         if (!status.ok()) {
             // Part of it may be out; a second try would put it behind that part.
-            refusal_ = "the header could not be written";
+            refusal_ = "cannot write the file header";
             return status;
         }
         header_.clear();
@@ -125,7 +125,7 @@ IOStatus EncryptedWritableFile::Append(const Slice& data, const IOOptions& optio
     while (left > 0) {
         const size_t step = std::min(left, kPieceBytes);
         if (!stream_->Apply(offset_, next, piece.data(), step)) {
-            refusal_ = "the cipher library failed";
+            refusal_ = "an OpenSSL operation failed";
             return CipherFailed();
         }
         // Counted before the write: after a failed one, those positions have seen key stream.
@@ -145,9 +145,9 @@ IOStatus EncryptedWritableFile::Append(const Slice& data, const IOOptions& optio
 IOStatus EncryptedWritableFile::Truncate(uint64_t size, const IOOptions& options,
                                          IODebugContext* debug) {
     if (!header_.empty()) {
-        return size == 0 ? IOStatus::OK() : IOStatus::InvalidArgument("truncating upwards");
+        return size == 0 ? IOStatus::OK() : IOStatus::InvalidArgument("an encrypted file cannot be extended by truncation");
     }
-    if (size + kHeaderBytes < offset_) refusal_ = "the file was cut: its end was used before";
+    if (size + kHeaderBytes < offset_) refusal_ = "an encrypted file cannot be written after truncation";
     // RocksDB cuts an empty write-ahead file to its size, too: that must not grow a header of zeros.
     return file_->Truncate(size == 0 ? 0 : size + kHeaderBytes, options, debug);
 }

@@ -40,7 +40,7 @@ wdb_result Guarded(Body body) {
     } catch (const std::exception& error) {
         return MakeResult(WDB_IO_ERROR, WithoutKeys(error.what()));
     } catch (...) {
-        return MakeResult(WDB_IO_ERROR, "an unknown failure in the store");
+        return MakeResult(WDB_IO_ERROR, "unknown storage engine error");
     }
 }
 

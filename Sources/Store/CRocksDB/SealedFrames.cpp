@@ -86,10 +86,10 @@ wdb_result wdb_frames_create(const wdb_keyring* ring, uint8_t file_class, uint8_
         FileKey key;
         FileHeader fields;
         if (!warbler::KeyringOf(ring)->NewFile(file_class, header, &key, &fields)) {
-            return MakeResult(WDB_INVALID, "no current data key");
+            return MakeResult(WDB_INVALID, "the key ring has no current data key");
         }
         auto frames = FramesFor(key, fields, true);
-        if (!frames) return MakeResult(WDB_IO_ERROR, "the cipher library failed");
+        if (!frames) return MakeResult(WDB_IO_ERROR, "an OpenSSL operation failed");
         *out = frames.release();
         return MakeResult(WDB_OK, "");
     });
@@ -103,22 +103,22 @@ wdb_result wdb_frames_open(const wdb_keyring* ring, uint8_t file_class,
         FileHeader fields;
         switch (warbler::KeyringOf(ring)->OpenFile(header, &key, &fields)) {
             case HeaderState::kValid: break;
-            case HeaderState::kZero: return MakeResult(WDB_CORRUPTION, "the header is zero");
-            case HeaderState::kPlaintext: return MakeResult(WDB_PLAINTEXT, "E-KEY-021 plaintext");
+            case HeaderState::kZero: return MakeResult(WDB_CORRUPTION, "the file header contains only zeros");
+            case HeaderState::kPlaintext: return MakeResult(WDB_PLAINTEXT, "E-KEY-PLAINTEXT-FILE the file is not encrypted");
             case HeaderState::kUnknownEpoch:
-                return MakeResult(WDB_UNKNOWN_EPOCH, "E-KEY-020 no data key of epoch " +
+                return MakeResult(WDB_UNKNOWN_EPOCH, "E-KEY-UNKNOWN-EPOCH the key ring has no data key for epoch " +
                                                          std::to_string(fields.epoch));
             case HeaderState::kWrongKey:
                 return MakeResult(WDB_WRONG_KEY, "header authentication failed");
             case HeaderState::kUnsupported:
-                return MakeResult(WDB_INVALID, "the file is from a later release");
+                return MakeResult(WDB_INVALID, "the file was written by a newer release");
         }
         // A file of one kind must not pass for another, whoever moved it.
         if (fields.file_class != file_class) {
-            return MakeResult(WDB_CORRUPTION, "the file is of another class");
+            return MakeResult(WDB_CORRUPTION, "the file has an unexpected type");
         }
         auto frames = FramesFor(key, fields, false);
-        if (!frames) return MakeResult(WDB_IO_ERROR, "the cipher library failed");
+        if (!frames) return MakeResult(WDB_IO_ERROR, "an OpenSSL operation failed");
         *out = frames.release();
         return MakeResult(WDB_OK, "");
     });
@@ -127,9 +127,9 @@ wdb_result wdb_frames_open(const wdb_keyring* ring, uint8_t file_class,
 wdb_result wdb_frames_seal(wdb_frames* frames, uint64_t number, bool final, const uint8_t* plain,
                            size_t count, uint8_t* out) {
     if (!frames->writes || number < frames->next || number == UINT64_MAX) {
-        return MakeResult(WDB_INVALID, "a frame is sealed once");
+        return MakeResult(WDB_INVALID, "a frame cannot be encrypted twice");
     }
-    if (!RightSize(count, final)) return MakeResult(WDB_INVALID, "a frame of the wrong size");
+    if (!RightSize(count, final)) return MakeResult(WDB_INVALID, "invalid frame size");
     frames->next = final ? UINT64_MAX : number + 1;
     const uint8_t none = 0;
     int written = 0;
@@ -138,7 +138,7 @@ wdb_result wdb_frames_seal(wdb_frames* frames, uint64_t number, bool final, cons
                          static_cast<int>(count)) != 1 ||
         EVP_CipherFinal_ex(frames->context, out + count, &written) != 1 ||
         EVP_CIPHER_CTX_ctrl(frames->context, EVP_CTRL_AEAD_GET_TAG, kTagBytes, out + count) != 1) {
-        return MakeResult(WDB_IO_ERROR, "the cipher library failed");
+        return MakeResult(WDB_IO_ERROR, "an OpenSSL operation failed");
     }
     return MakeResult(WDB_OK, "");
 }
@@ -146,7 +146,7 @@ wdb_result wdb_frames_seal(wdb_frames* frames, uint64_t number, bool final, cons
 wdb_result wdb_frames_unseal(wdb_frames* frames, uint64_t number, bool final,
                              const uint8_t* sealed, size_t count, uint8_t* out) {
     if (count < kTagBytes || !RightSize(count - kTagBytes, final)) {
-        return MakeResult(WDB_CORRUPTION, "a frame of the wrong size");
+        return MakeResult(WDB_CORRUPTION, "invalid frame size");
     }
     const size_t plain = count - kTagBytes;
     uint8_t tag[kTagBytes];
@@ -158,11 +158,11 @@ wdb_result wdb_frames_unseal(wdb_frames* frames, uint64_t number, bool final,
                          static_cast<int>(plain)) != 1 ||
         EVP_CIPHER_CTX_ctrl(frames->context, EVP_CTRL_AEAD_SET_TAG, kTagBytes, tag) != 1) {
         OPENSSL_cleanse(out, plain);
-        return MakeResult(WDB_IO_ERROR, "the cipher library failed");
+        return MakeResult(WDB_IO_ERROR, "an OpenSSL operation failed");
     }
     if (EVP_CipherFinal_ex(frames->context, &none, &written) != 1) {
         OPENSSL_cleanse(out, plain);
-        return MakeResult(WDB_CORRUPTION, "frame " + std::to_string(number) + " was altered");
+        return MakeResult(WDB_CORRUPTION, "frame " + std::to_string(number) + " failed authentication");
     }
     return MakeResult(WDB_OK, "");
 }
@@ -195,7 +195,7 @@ wdb_result wdb_unseal(const wdb_keyring* ring, uint8_t file_class, const uint8_t
                       size_t count, uint8_t* out, size_t* opened) {
     *opened = 0;
     if (count < kHeaderBytes + kTagBytes) {
-        return MakeResult(WDB_CORRUPTION, "shorter than an empty sealed file");
+        return MakeResult(WDB_CORRUPTION, "the encrypted file is truncated");
     }
     wdb_frames* frames = nullptr;
     wdb_result result = wdb_frames_open(ring, file_class, sealed, &frames);

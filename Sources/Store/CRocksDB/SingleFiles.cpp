@@ -64,7 +64,7 @@ wdb_result wdb_write_file(const wdb_keyring* ring, const char* path, const uint8
     return Guarded([&] {
         const auto files = FileSystemOf(ring);
         if (files->FileExists(path, IOOptions(), nullptr).ok()) {
-            return MakeResult(WDB_INVALID, std::string("it exists: ") + path);
+            return MakeResult(WDB_INVALID, std::string("the path already exists: ") + path);
         }
         std::unique_ptr<rocksdb::FSWritableFile> file;
         IOStatus status = files->NewWritableFile(path, Buffered(), &file, nullptr);
@@ -105,7 +105,7 @@ wdb_result wdb_scan_table(wdb* store, uint32_t family, const char* path, const u
     return Entered(store, [&] {
         rocksdb::ColumnFamilyHandle* handle = store->Family(family);
         if (handle == nullptr) {
-            return Status::InvalidArgument("no family " + std::to_string(family));
+            return Status::InvalidArgument("unknown column family " + std::to_string(family));
         }
         rocksdb::SstFileReader reader(store->db->GetOptions(handle));
         Status status = reader.Open(path);

@@ -86,7 +86,7 @@ std::string InKeyOrder(const uint8_t* rep, size_t count, std::vector<BatchRow>* 
 Status CheckBatch(const uint8_t* rep, size_t count, const wdb& store, bool* has_range,
                   std::vector<BatchRow>* rows) {
     *has_range = false;
-    const Status broken = Status::InvalidArgument("a write batch does not parse");
+    const Status broken = Status::InvalidArgument("malformed write batch");
     if (count < kBatchHeaderBytes) return broken;
     uint32_t declared = 0;
     for (int i = 3; i >= 0; i--) declared = declared << 8 | rep[8 + i];
@@ -100,11 +100,11 @@ Status CheckBatch(const uint8_t* rep, size_t count, const wdb& store, bool* has_
             if (!cursor.Varint(&family)) return broken;
         }
         if (store.Family(family) == nullptr) {
-            return Status::InvalidArgument("no family " + std::to_string(family));
+            return Status::InvalidArgument("unknown column family " + std::to_string(family));
         }
         Slice key, value;
         if (!cursor.Blob(&key)) return broken;
-        if (key.size() > kBatchKeyMax) return Status::InvalidArgument("a key over 1 MiB");
+        if (key.size() > kBatchKeyMax) return Status::InvalidArgument("a key is larger than 1 MiB");
         switch (tag) {
             case kPut:
             case kFamilyPut:
@@ -116,7 +116,7 @@ Status CheckBatch(const uint8_t* rep, size_t count, const wdb& store, bool* has_
             case kFamilyDeleteRange:
                 if (!cursor.Blob(&value)) return broken;
                 *has_range = true;
-                if (key.compare(value) >= 0) return Status::InvalidArgument("a range without room");
+                if (key.compare(value) >= 0) return Status::InvalidArgument("the key range is empty");
                 break;
             default: return broken;
         }
@@ -137,7 +137,7 @@ Status Prepare(const wdb& store, const wdb_snapshot* snapshot, uint32_t family,
     *handle = store.Family(family);
     if (*handle == nullptr) {
         if (store.absent.count(family) > 0) return Status::OK();
-        return Status::InvalidArgument("no family " + std::to_string(family));
+        return Status::InvalidArgument("unknown column family " + std::to_string(family));
     }
     if (snapshot != nullptr) options->snapshot = snapshot->snapshot;
     return Status::OK();
@@ -170,7 +170,7 @@ wdb_result wdb_keyring_add(wdb_keyring* ring, uint32_t epoch, const uint8_t key[
     return Guarded([&] {
         return ring->ring->Add(epoch, key)
                    ? MakeResult(WDB_OK, "")
-                   : MakeResult(WDB_INVALID, "the key ring is full or has another key of epoch " +
+                   : MakeResult(WDB_INVALID, "the key ring is full or already has a different key for epoch " +
                                                  std::to_string(epoch));
     });
 }
@@ -178,14 +178,14 @@ wdb_result wdb_keyring_add(wdb_keyring* ring, uint32_t epoch, const uint8_t key[
 wdb_result wdb_keyring_set_current(wdb_keyring* ring, uint32_t epoch) {
     return ring->ring->SetCurrent(epoch)
                ? MakeResult(WDB_OK, "")
-               : MakeResult(WDB_UNKNOWN_EPOCH, "E-KEY-020 no data key of epoch " +
+               : MakeResult(WDB_UNKNOWN_EPOCH, "E-KEY-UNKNOWN-EPOCH the key ring has no data key for epoch " +
                                                    std::to_string(epoch));
 }
 
 wdb_result wdb_keyring_remove(wdb_keyring* ring, uint32_t epoch) {
     return ring->ring->Remove(epoch)
                ? MakeResult(WDB_OK, "")
-               : MakeResult(WDB_INVALID, "the current key cannot go");
+               : MakeResult(WDB_INVALID, "the current data key cannot be removed");
 }
 
 uint32_t wdb_keyring_current(const wdb_keyring* ring) { return ring->ring->Current(); }

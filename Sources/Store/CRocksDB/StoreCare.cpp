@@ -20,7 +20,7 @@ using warbler::SliceOf;
 namespace {
 
 Status NoFamily(uint32_t family) {
-    return Status::InvalidArgument("no family " + std::to_string(family));
+    return Status::InvalidArgument("unknown column family " + std::to_string(family));
 }
 
 Status Compact(wdb* store, ColumnFamilyHandle* family, const Slice* from, const Slice* to,
@@ -65,9 +65,9 @@ wdb_result wdb_compact_range(wdb* store, uint32_t family, const uint8_t* lower,
 
 wdb_result wdb_checkpoint(wdb* store, const char* path) {
     return EnteredToWrite(store, [&] {
-        if (path == nullptr || path[0] == 0) return Status::InvalidArgument("no path");
+        if (path == nullptr || path[0] == 0) return Status::InvalidArgument("the path is empty");
         if (store->env->FileExists(path).ok()) {
-            return Status::InvalidArgument(std::string("it exists: ") + path);
+            return Status::InvalidArgument(std::string("the path already exists: ") + path);
         }
         rocksdb::Checkpoint* raw = nullptr;
         Status status = rocksdb::Checkpoint::Create(store->db.get(), &raw);
@@ -95,7 +95,7 @@ wdb_result wdb_ingest(wdb* store, uint32_t family, const char* const* paths, siz
         for (size_t i = 0; i < count; i++) {
             files.emplace_back(paths[i]);
             Status found = store->env->FileExists(files.back());
-            if (!found.ok()) return Status::NotFound("no table at " + files.back());
+            if (!found.ok()) return Status::NotFound("table file not found: " + files.back());
         }
         rocksdb::IngestExternalFileOptions options;
         // A copy gets a file ID of its own, and a number in the database without a write in
@@ -157,7 +157,7 @@ wdb_result wdb_rewrite_old_epochs(wdb* store) {
                 if (!status.ok()) return status;
             }
         }
-        return status.ok() ? Status::Busy("tables of an older epoch are left; try again") : status;
+        return status.ok() ? Status::Busy("some table files still use an older key epoch; try again") : status;
     });
 }
 
@@ -176,7 +176,7 @@ wdb_result wdb_table_new(wdb* store, uint32_t family, const char* path, wdb_tabl
     return Entered(store, [&] {
         ColumnFamilyHandle* handle = store->Family(family);
         if (handle == nullptr) return NoFamily(family);
-        if (path == nullptr || path[0] == 0) return Status::InvalidArgument("no path");
+        if (path == nullptr || path[0] == 0) return Status::InvalidArgument("the path is empty");
         auto table = std::make_unique<wdb_table>();
         table->store = store;
         table->path = path;
@@ -196,7 +196,7 @@ wdb_result wdb_table_put(wdb_table* table, const uint8_t* key, size_t key_count,
     return Entered(table->store, [&] {
         const Slice next = SliceOf(key, key_count);
         if (table->rows > 0 && Slice(table->last).compare(next) >= 0) {
-            return Status::InvalidArgument("the rows of a table must rise");
+            return Status::InvalidArgument("the keys of a table file must be in ascending order");
         }
         table->last.assign(next.data(), next.size());
         table->rows++;
@@ -209,7 +209,7 @@ wdb_result wdb_table_finish(wdb_table* table, bool keep) {
     return Entered(table->store, [&] {
         Status status;
         if (keep && table->rows == 0) {
-            status = Status::InvalidArgument("a table needs a row");
+            status = Status::InvalidArgument("a table file must contain at least one row");
             keep = false;
         } else if (keep) {
             status = table->writer->Finish();

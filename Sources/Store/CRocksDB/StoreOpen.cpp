@@ -54,25 +54,25 @@ bool IsBurned(const std::string& name) {
 
 Status CheckOptions(const wdb_options& options) {
     if (options.path == nullptr || options.path[0] == 0) {
-        return Status::InvalidArgument("no path");
+        return Status::InvalidArgument("the path is empty");
     }
-    if (options.family_count == 0) return Status::InvalidArgument("no column family");
+    if (options.family_count == 0) return Status::InvalidArgument("no column family was specified");
     std::set<uint32_t> numbers;
     std::set<std::string> names;
     for (size_t i = 0; i < options.family_count; i++) {
         const wdb_family& family = options.families[i];
         const std::string name = family.name == nullptr ? "" : family.name;
         if (name.empty() || IsBurned(name) || (family.id == 0) != (name == "default")) {
-            return Status::InvalidArgument("a refused family name: " + name);
+            return Status::InvalidArgument("invalid column family name: " + name);
         }
         if (family.id > kFamilyNumberMax) {
-            return Status::InvalidArgument("family numbers end at 255: " + name);
+            return Status::InvalidArgument("the column family ID exceeds 255: " + name);
         }
         if (!numbers.insert(family.id).second || !names.insert(name).second) {
-            return Status::InvalidArgument("a family twice: " + name);
+            return Status::InvalidArgument("duplicate column family: " + name);
         }
     }
-    if (numbers.count(0) == 0) return Status::InvalidArgument("the family default is missing");
+    if (numbers.count(0) == 0) return Status::InvalidArgument("the default column family is missing");
     if (options.keyring != nullptr && !options.keyring->ring->HasCurrent()) {
         return Status::InvalidArgument("the key ring has no current key");
     }
@@ -231,8 +231,8 @@ Status CreateMissing(const wdb_options& options, std::vector<const wdb_family*> 
         if (!status.ok()) return status;
         if (id != family->id) {
             DropFamily(id, store).PermitUncheckedError();
-            return Status::InvalidArgument("the number " + std::to_string(family->id) +
-                                           " of family " + family->name + " was used before");
+            return Status::InvalidArgument("ID " + std::to_string(family->id) +
+                                           " of column family " + family->name + " has already been used");
         }
         next = id + 1;
     }
@@ -249,6 +249,11 @@ Status OpenFamilies(const wdb_options& options, const rocksdb::DBOptions& databa
         if (!status.ok()) return status;
     } else {
         present = {"default"};
+        if (options.create_if_missing && !options.read_only) {
+            // DB::Open lists the directory before it creates it, and logs an error if it is absent.
+            Status status = store->env->CreateDirIfMissing(store->path);
+            if (!status.ok()) return status;
+        }
     }
     std::vector<ColumnFamilyDescriptor> descriptors;
     std::vector<const wdb_family*> asked;
@@ -265,7 +270,7 @@ Status OpenFamilies(const wdb_options& options, const rocksdb::DBOptions& databa
             if (name == options.families[i].name) match = &options.families[i];
         }
         if (match == nullptr && !IsBurned(name)) {
-            return Status::InvalidArgument("the database holds a family nobody asked for: " + name);
+            return Status::InvalidArgument("the database contains an unexpected column family: " + name);
         }
         asked.push_back(match);
         descriptors.emplace_back(name, match == nullptr
@@ -298,8 +303,8 @@ Status OpenFamilies(const wdb_options& options, const rocksdb::DBOptions& databa
         if (asked[i] == nullptr) {
             if (!options.read_only) status = DropFamily(id, store);
         } else if (asked[i]->id != id) {
-            status = Status::InvalidArgument("family " + present[i] + " has number " +
-                                             std::to_string(id) + " here");
+            status = Status::InvalidArgument("column family " + present[i] + " has the unexpected ID " +
+                                             std::to_string(id));
         }
         if (!status.ok()) return status;
     }

@@ -9,8 +9,9 @@ package enum SealError: Error, Equatable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .doesNotOpen: "sealed bytes do not open: wrong key, wrong place or altered"
-        case .malformed(let why): "sealed bytes are malformed: \(why)"
+        case .doesNotOpen:
+            "decryption failed: the key or the context is wrong, or the data was modified"
+        case .malformed(let why): "malformed ciphertext: \(why)"
         }
     }
 }
@@ -229,7 +230,9 @@ package enum Cipher {
         _ sealed: ArraySlice<UInt8>
     ) throws(SealError) -> [UInt8] {
         precondition(nonce.count == nonceCount, "a GCM nonce has 12 bytes")
-        guard sealed.count >= tagCount else { throw .malformed("no room for a tag") }
+        guard sealed.count >= tagCount else {
+            throw .malformed("the data is shorter than an authentication tag")
+        }
         var verdict: Int32 = 0
         let body = aad.withUnsafeBytes { aad in
             sealed.withUnsafeBytes { sealed in

@@ -119,8 +119,8 @@ package struct ClusterRing: SealedRing {
         guard let place = epochs.firstIndex(where: { $0.epoch == epoch }) else {
             throw KeyError(
                 .ringRefused,
-                "wrap epoch \(epoch) is not in the cluster's ring",
-                remedy: "nothing is left to do: another epoch takes its place"
+                "Wrap key epoch \(epoch) is not in the cluster key ring",
+                remedy: "No action is required, because another epoch replaces it"
             )
         }
         guard epochs[place].state != .inUse else { return self }
@@ -136,8 +136,9 @@ package struct ClusterRing: SealedRing {
         guard number <= wrapper.epoch.number else {
             throw KeyError(
                 .ringRefused,
-                "no wrap epoch from \(number) on is in use",
-                remedy: "begin one, and have a majority hold it, first"
+                "Cannot delete older wrap keys, because the wrap key in use is older than "
+                    + "epoch \(number)",
+                remedy: "Wait until a majority of the nodes has stored a newer wrap key"
             )
         }
         guard number > floor else { return self }
@@ -155,9 +156,10 @@ package struct ClusterRing: SealedRing {
         guard handover.clusterID == clusterID else {
             throw KeyError(
                 .ringRefused,
-                "the ring that was handed over is of cluster \(hexadecimal(handover.clusterID)), "
-                    + "this node of \(clusterName)",
-                remedy: "let the node join its own cluster"
+                "The received key ring belongs to cluster "
+                    + "\(hexadecimal(handover.clusterID)), but this node belongs to cluster "
+                    + "\(clusterName)",
+                remedy: "Connect the node only to members of its own cluster"
             )
         }
         var next = self
@@ -233,12 +235,12 @@ enum EpochList {
                 secret: SecretKey(try reader.raw(SecretKey.count))
             )
             guard number >= floor, epochs.last.map({ $0.epoch < held.epoch }) ?? true else {
-                throw .invalid("wrap epoch \(number) is out of place")
+                throw .invalid("wrap key epoch \(number) is out of order")
             }
             epochs.append(held)
         }
         guard epochs.contains(where: { $0.state == .inUse }) else {
-            throw .invalid("no wrap epoch is in use")
+            throw .invalid("no wrap key epoch is in use")
         }
         return (floor, epochs)
     }

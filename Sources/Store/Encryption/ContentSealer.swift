@@ -29,7 +29,9 @@ package struct SealedHeader: Equatable, Sendable {
     /// Reads the header of a sealed body (`Specs/Reference/Formats/SealedBody.md`).
     package init(of sealed: ArraySlice<UInt8>) throws(SealError) {
         guard sealed.count >= SealedHeader.count + Cipher.tagCount else {
-            throw .malformed("a sealed body has at least 39 bytes, not \(sealed.count)")
+            throw .malformed(
+                "an encrypted body must have at least 39 bytes, but has \(sealed.count)"
+            )
         }
         var reader = ByteReader(sealed)
         do throws(DecodeError) {

@@ -94,7 +94,9 @@ package enum ItemSealer {
     /// Which user key opens this item.
     package static func keyID(of sealed: ArraySlice<UInt8>) throws(SealError) -> KeyID {
         guard sealed.count >= overhead else {
-            throw .malformed("a sealed item has at least \(overhead) bytes, not \(sealed.count)")
+            throw .malformed(
+                "an encrypted item must have at least \(overhead) bytes, but has \(sealed.count)"
+            )
         }
         var reader = ByteReader(sealed)
         do throws(DecodeError) {

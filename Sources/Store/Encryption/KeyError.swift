@@ -4,33 +4,31 @@
 package struct KeyError: Error, Equatable, Sendable, CustomStringConvertible {
     package enum Code: String, Sendable, CaseIterable {
         /// The root key is missing, unreadable or not a key.
-        case rootUnavailable = "E-KEY-001"
+        case rootUnavailable = "E-KEY-UNREADABLE"
         /// The root key's file can be read by others.
-        case rootExposed = "E-KEY-002"
+        case rootExposed = "E-KEY-PERMISSIONS"
         /// The root key lies on the file system it protects.
-        case rootBesideData = "E-KEY-003"
+        case rootBesideData = "E-KEY-SAME-FILESYSTEM"
         /// No slot of the key ring opens with this root key. The data is untouched.
-        case wrongRoot = "E-KEY-010"
+        case wrongRoot = "E-KEY-MISMATCH"
         /// Both generations of the key ring are damaged.
-        case ringDamaged = "E-KEY-011"
+        case ringDamaged = "E-KEYRING-CORRUPT"
         /// The key ring is older than one this node has already used.
-        case ringRolledBack = "E-KEY-012"
+        case ringRolledBack = "E-KEYRING-ROLLBACK"
         /// There is no key ring where one is expected, or one where none may be.
-        case ringMissing = "E-KEY-013"
+        case ringMissing = "E-KEYRING-MISSING"
         /// A change of the key ring that its present state does not allow.
-        case ringRefused = "E-KEY-014"
+        case ringRefused = "E-KEYRING-STATE"
         /// The files of the key ring cannot be read, written or locked.
-        case ringUnusable = "E-KEY-015"
+        case ringUnusable = "E-KEYRING-IO"
         /// The cluster's ring is not that of the cluster whose log lies beside it.
-        case foreignRing = "E-KEY-016"
+        case foreignRing = "E-KEYRING-WRONG-CLUSTER"
         /// A file or row names an epoch whose key is not in the ring.
-        case unknownEpoch = "E-KEY-020"
+        case unknownEpoch = "E-KEY-UNKNOWN-EPOCH"
         /// A file without encryption in an encrypted store.
-        case plaintextFile = "E-KEY-021"
+        case plaintextFile = "E-KEY-PLAINTEXT-FILE"
         /// The provider of the root key does not answer.
-        case providerUnreachable = "E-KEY-030"
-        /// A content key is absent, and nobody asked for that.
-        case contentKeyAbsent = "E-KEY-050"
+        case providerUnreachable = "E-KEY-PROVIDER"
     }
 
     package let code: Code
@@ -47,5 +45,8 @@ package struct KeyError: Error, Equatable, Sendable, CustomStringConvertible {
     /// (configuration), as in sysexits.h.
     package var exitStatus: Int32 { code == .providerUnreachable ? 75 : 78 }
 
-    package var description: String { "\(code.rawValue): \(message) (\(remedy))" }
+    /// The message followed by the remedy, as complete sentences.
+    package var fullMessage: String { "\(message). \(remedy)." }
+
+    package var description: String { "\(code.rawValue): \(fullMessage)" }
 }

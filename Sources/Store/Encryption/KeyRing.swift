@@ -100,7 +100,7 @@ package struct KeyRing: SealedRing {
         }
         try reader.expectEnd()
         guard KeyKind.allCases.allSatisfy({ kind in keys.contains { $0.kind == kind } }) else {
-            throw .invalid("it lacks a kind of key")
+            throw .invalid("a required key type is missing")
         }
         self.init(envelope: envelope, storeID: storeID, keys: keys)
     }
@@ -119,8 +119,8 @@ package struct KeyRing: SealedRing {
         guard let key = keys.first(where: { $0.kind == kind && $0.epoch == epoch }) else {
             throw KeyError(
                 .unknownEpoch,
-                "the key ring has no \(kind) key of epoch \(epoch)",
-                remedy: "restore the key ring that was in use, or rebuild this node from its peers"
+                "The key ring has no \(kind) key for epoch \(epoch)",
+                remedy: "Restore the key ring that was used with this data, or replace the node"
             )
         }
         return key.secret
@@ -161,8 +161,8 @@ package struct KeyRing: SealedRing {
         guard !epochs.contains(inUse) else {
             throw KeyError(
                 .ringRefused,
-                "epoch \(inUse) is the one in use",
-                remedy: "rotate the \(kind) key first"
+                "Cannot delete key epoch \(inUse), because it is in use",
+                remedy: "Rotate the \(kind) key first"
             )
         }
         guard !epochs.isEmpty else { return self }

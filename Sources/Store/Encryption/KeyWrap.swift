@@ -30,7 +30,7 @@ package struct WrappedHeader: Equatable, Sendable {
     /// Reads the header of a wrapped key (`Specs/Reference/Formats/SealedBody.md`).
     package init(of wrapped: ArraySlice<UInt8>) throws(SealError) {
         guard wrapped.count >= WrappedHeader.count + Cipher.tagCount else {
-            throw .malformed("a wrapped key is longer than \(wrapped.count) bytes")
+            throw .malformed("the wrapped key is too short (\(wrapped.count) bytes)")
         }
         var reader = ByteReader(wrapped)
         do throws(DecodeError) {
@@ -99,7 +99,7 @@ package enum KeyWrap {
         var bytes = try unwrapBytes(wrapped, as: expected, with: wrapKey)
         defer { Cipher.wipe(&bytes) }
         guard bytes.count == SecretKey.count else {
-            throw .malformed("a key has 32 bytes, not \(bytes.count)")
+            throw .malformed("a key must have 32 bytes, but has \(bytes.count)")
         }
         return SecretKey(bytes)
     }

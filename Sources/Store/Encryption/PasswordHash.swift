@@ -101,7 +101,7 @@ package enum PasswordHash {
         }
         if let id = stored.pepper {
             guard let pepper = peppers.first(where: { $0.id == id }) else {
-                return .unreadable("pepper \(id) is not at hand")
+                return .unreadable("pepper \(id) is not available")
             }
             tag = Cipher.hmacSHA256(key: pepper.secret, tag)
         }

@@ -12,7 +12,7 @@ package struct RingPreamble: Sendable, Equatable {
     /// `ring 0a1b…, generation 4; slots current 11aa…, next 22bb…`
     package var summary: String {
         let slots = slots.map { "\($0.kind) \($0.fingerprint)" }.joined(separator: ", ")
-        return "ring \(hexadecimal(ringID.prefix(8))), generation \(generation); slots \(slots)"
+        return "key ring \(hexadecimal(ringID.prefix(8))), generation \(generation); slots \(slots)"
     }
 }
 
@@ -56,16 +56,16 @@ extension SealedRing {
         return file.bytes
     }
 
-    /// Checks what can be checked without a key. Throws `E-KEY-011` for anything but whole bytes.
+    /// Checks what can be checked without a key. Throws `E-KEYRING-CORRUPT` for anything but whole bytes.
     package static func preamble(of bytes: [UInt8]) throws(KeyError) -> RingPreamble {
         guard bytes.count > RingFormat.magic.count + Digest.count,
             bytes.starts(with: RingFormat.magic)
         else {
-            throw damaged("it does not begin like a key ring")
+            throw damaged("the file has no key ring header")
         }
         let end = bytes.count - Digest.count
         guard Digest(of: bytes[..<end]) == Digest(bytes[end...]) else {
-            throw damaged("its checksum does not fit")
+            throw damaged("checksum mismatch")
         }
         do throws(DecodeError) {
             return try parse(bytes[..<end])
@@ -76,7 +76,7 @@ extension SealedRing {
 
     /// Opens a ring with a root key.
     ///
-    /// Throws `E-KEY-011` when the bytes are damaged and `E-KEY-010`, with the fingerprints of
+    /// Throws `E-KEYRING-CORRUPT` when the bytes are damaged and `E-KEY-MISMATCH`, with the fingerprints of
     /// the slots, when `root` opens none of them.
     package init(opening bytes: [UInt8], root: SecretKey) throws(KeyError) {
         let preamble = try Self.preamble(of: bytes)
@@ -86,9 +86,9 @@ extension SealedRing {
         guard let ringKey else {
             throw KeyError(
                 .wrongRoot,
-                "root key \(root.fingerprint) opens no slot of \(Self.kind.fileName) "
-                    + "(\(preamble.summary)); nothing was changed",
-                remedy: "configure the root key that one of these fingerprints belongs to"
+                "The root key with fingerprint \(root.fingerprint) cannot decrypt "
+                    + "\(Self.kind.fileName) (\(preamble.summary)). Nothing was changed",
+                remedy: "Configure a root key whose fingerprint matches one of the slots"
             )
         }
         var body: [UInt8]
@@ -100,7 +100,7 @@ extension SealedRing {
                 preamble.body[...]
             )
         } catch {
-            throw Self.damaged("its keys were altered")
+            throw Self.damaged("the encrypted keys failed authentication")
         }
         defer { Cipher.wipe(&body) }
         let envelope = RingEnvelope(
@@ -122,14 +122,16 @@ extension SealedRing {
         let version = try reader.u16()
         guard version == RingFormat.version else { throw .unknownVersion(UInt64(version)) }
         let suite = try reader.u16()
-        guard suite == RingFormat.suite else { throw .invalid("unknown suite \(suite)") }
+        guard suite == RingFormat.suite else { throw .invalid("unknown cipher suite \(suite)") }
         let rawKind = try reader.u8()
         guard let kind = RingKind(rawValue: rawKind) else { throw .unknownKind(UInt64(rawKind)) }
-        guard kind == Self.kind else { throw .invalid("it is a \(kind.fileName)") }
+        guard kind == Self.kind else { throw .invalid("the file has the type \(kind.fileName)") }
         let ringID = Array(try reader.raw(16))
         let generation = try reader.u64()
         let slotCount = Int(try reader.u8())
-        guard slotCount <= RingFormat.slotsMax else { throw .invalid("\(slotCount) slots") }
+        guard slotCount <= RingFormat.slotsMax else {
+            throw .invalid("too many key slots (\(slotCount))")
+        }
         var slots: [RootSlot] = []
         for _ in 0..<slotCount {
             let rawKind = try reader.u8()
@@ -167,8 +169,8 @@ extension SealedRing {
     private static func damaged(_ why: String) -> KeyError {
         KeyError(
             .ringDamaged,
-            "\(kind.fileName) is damaged: \(why)",
-            remedy: "restore it from a copy; without it the data cannot be opened"
+            "\(kind.fileName) is corrupt: \(why)",
+            remedy: "Restore the file from a copy. The data cannot be decrypted without it"
         )
     }
 }

@@ -83,15 +83,15 @@ extension SealedRing {
         if let waiting = slot(.next) {
             throw KeyError(
                 .ringRefused,
-                "slot \(waiting.fingerprint) is already waiting to be promoted",
-                remedy: "promote it, or drop it, before adding another"
+                "A rotation to the root key \(waiting.fingerprint) is already in progress",
+                remedy: "Complete or cancel that rotation before you add another root key"
             )
         }
         guard root.fingerprint != slot(.current)?.fingerprint else {
             throw KeyError(
                 .ringRefused,
-                "the new root key is the one in use",
-                remedy: "make a new root key"
+                "The new root key is the same as the current root key",
+                remedy: "Generate a different root key"
             )
         }
         var changed = self
@@ -113,8 +113,8 @@ extension SealedRing {
         guard let next = slot(.next), let current = slot(.current) else {
             throw KeyError(
                 .ringRefused,
-                "no root key is waiting to be promoted",
-                remedy: "add the next root key first"
+                "There is no new root key to promote",
+                remedy: "Add the new root key first"
             )
         }
         var changed = self
@@ -136,15 +136,15 @@ extension SealedRing {
         guard let current = slot(.current), current.open(with: root, ringID: ringID) != nil else {
             throw KeyError(
                 .wrongRoot,
-                "the root key at hand is not the current one",
-                remedy: "configure the promoted root key, then drop the old one"
+                "The configured root key is not the current root key",
+                remedy: "Configure the promoted root key before you remove the old key"
             )
         }
         guard slot(.next) != nil else {
             throw KeyError(
                 .ringRefused,
-                "there is no old root key to drop",
-                remedy: "nothing is left to do"
+                "There is no old root key to remove",
+                remedy: "No action is required"
             )
         }
         var changed = self

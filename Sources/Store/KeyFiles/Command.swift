@@ -19,7 +19,9 @@ enum Command {
         seconds: Int,
         limit: Int
     ) throws(CommandFailure) -> [UInt8] {
-        guard let program = arguments.first else { throw CommandFailure("no command is given") }
+        guard let program = arguments.first else {
+            throw CommandFailure("no command is configured")
+        }
         var ends: [Int32] = [0, 0]
         guard pipe(&ends) == 0 else { throw failure("pipe") }
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
@@ -47,8 +49,8 @@ enum Command {
             let signal = status & 0x7F
             throw CommandFailure(
                 signal == 0
-                    ? "\(program) ended with status \(status >> 8 & 0xFF)"
-                    : "\(program) was ended by signal \(signal)"
+                    ? "\(program) exited with status \(status >> 8 & 0xFF)"
+                    : "\(program) was terminated by signal \(signal)"
             )
         }
         return bytes
@@ -87,7 +89,9 @@ enum Command {
         do throws(CommandFailure) {
             while true {
                 let left = deadline - monotonicMilliseconds()
-                guard left > 0 else { throw CommandFailure("no answer within \(seconds) s") }
+                guard left > 0 else {
+                    throw CommandFailure("the command timed out after \(seconds) s")
+                }
                 var waiting = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
                 let ready = poll(&waiting, 1, Int32(clamping: left))
                 if ready < 0, errno != EINTR { throw failure("poll") }
@@ -102,7 +106,7 @@ enum Command {
                 if count == 0 { break }
                 filled += count
                 guard filled <= limit else {
-                    throw CommandFailure("it prints more than \(limit) bytes")
+                    throw CommandFailure("the command printed more than \(limit) bytes")
                 }
             }
         } catch {

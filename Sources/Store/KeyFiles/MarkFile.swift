@@ -58,7 +58,10 @@ package struct MarkFile: ~Copyable, Sendable {
         next.sequence = sequence
         let bytes = MarkCodec.encode(next)
         guard bytes.count <= slotCount else {
-            throw StoreError(.invalid, "a mark of \(bytes.count) bytes is larger than its slot")
+            throw StoreError(
+                .invalid,
+                "the durability watermark (\(bytes.count) bytes) is larger than its slot"
+            )
         }
         do throws(SystemFailure) {
             try file.write(bytes, at: Int(sequence & 1) * slotCount)
@@ -89,6 +92,9 @@ package struct MarkFile: ~Copyable, Sendable {
 
     private static func storeError(_ failure: SystemFailure) -> StoreError {
         let full = failure.code == ENOSPC || failure.code == EDQUOT
-        return StoreError(full ? .noSpace : .ioError, "the mark: \(failure)")
+        return StoreError(
+            full ? .noSpace : .ioError,
+            "cannot access the durability watermark file: \(failure)"
+        )
     }
 }

@@ -43,8 +43,8 @@ package struct RingFile<Ring: SealedRing>: Sendable {
             guard !exists else {
                 throw KeyError(
                     .ringMissing,
-                    "\(directory) already holds a \(name)",
-                    remedy: "start with it, or choose an empty directory"
+                    "\(directory) already contains \(name)",
+                    remedy: "Start the node with the existing key ring, or use an empty directory"
                 )
             }
             // Both files from the first moment: one damaged file costs no key.
@@ -58,7 +58,7 @@ package struct RingFile<Ring: SealedRing>: Sendable {
     /// before. A wrong root never does: the older file might open with an older root.
     ///
     /// - Parameter minimumGeneration: The highest generation this node is known to have used;
-    ///   anything below is `E-KEY-012`.
+    ///   anything below is `E-KEYRING-ROLLBACK`.
     package func load(
         root: SecretKey,
         minimumGeneration: UInt64 = 0
@@ -67,9 +67,9 @@ package struct RingFile<Ring: SealedRing>: Sendable {
         guard loaded.ring.generation >= minimumGeneration else {
             throw KeyError(
                 .ringRolledBack,
-                "\(name) is of generation \(loaded.ring.generation), but generation "
-                    + "\(minimumGeneration) has been in use",
-                remedy: "restore the newest \(name); do not start with an old one"
+                "\(name) has generation \(loaded.ring.generation), but this node has "
+                    + "already used generation \(minimumGeneration)",
+                remedy: "Restore the most recent \(name)"
             )
         }
         return loaded
@@ -84,8 +84,8 @@ package struct RingFile<Ring: SealedRing>: Sendable {
             }
             first = KeyError(
                 .ringMissing,
-                "there is no \(name) in \(directory)",
-                remedy: "restore \(name) from a copy, or initialise an empty data directory"
+                "\(name) is missing from \(directory)",
+                remedy: "Restore \(name) from a copy, or start with an empty data directory"
             )
         } catch {
             guard error.code == .ringDamaged else { throw error }
@@ -103,8 +103,8 @@ package struct RingFile<Ring: SealedRing>: Sendable {
         }
         throw KeyError(
             .ringMissing,
-            "there is no \(name) in \(directory)",
-            remedy: "initialise the data directory first"
+            "\(name) is missing from \(directory)",
+            remedy: "Start the node once to initialise the data directory"
         )
     }
 
@@ -269,8 +269,9 @@ package struct RingFile<Ring: SealedRing>: Sendable {
     private func unwritable(_ failure: SystemFailure) -> KeyError {
         KeyError(
             .ringUnusable,
-            "the key ring's files cannot be used: \(failure)",
-            remedy: "see that the directory is there, has room and belongs to the server's user"
+            "Cannot access the key ring files: \(failure)",
+            remedy: "Check that the directory exists, has free space and is owned by the user that "
+                + "runs warblerd"
         )
     }
 }

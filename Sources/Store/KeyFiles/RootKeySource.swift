@@ -37,8 +37,8 @@ package struct RootKeyPolicy: Sendable {
 extension RootKeySource {
     /// Fetches the root key once.
     ///
-    /// Throws `E-KEY-001` when it is missing or no key, `E-KEY-002` when others may read it,
-    /// `E-KEY-003` when it lies beside the data and may not, `E-KEY-030` when its provider fails.
+    /// Throws `E-KEY-UNREADABLE` when it is missing or no key, `E-KEY-PERMISSIONS` when others may read it,
+    /// `E-KEY-SAME-FILESYSTEM` when it lies beside the data and may not, `E-KEY-PROVIDER` when its provider fails.
     package func load(_ policy: RootKeyPolicy) throws(KeyError) -> RootKey {
         switch self {
         case .file(let path): try RootKeySource.loadFile(path, policy)
@@ -85,31 +85,34 @@ extension RootKeySource {
         } catch {
             throw KeyError(
                 .rootUnavailable,
-                "the root key cannot be read: \(error)",
-                remedy: "put the key there, or set keys.root to where it is"
+                "Cannot read the root key: \(error)",
+                remedy: "Check that `keys.path` names the key file and that warblerd can read it"
             )
         }
         defer { Cipher.wipe(&bytes) }
         guard status.st_mode & 0o077 == 0 else {
             throw KeyError(
                 .rootExposed,
-                "\(path) has mode \(String(status.st_mode & 0o777, radix: 8)): others may read it",
-                remedy: "chmod 600 \(path), and think about whether the key was seen"
+                "The root key \(path) has mode "
+                    + "\(String(status.st_mode & 0o777, radix: 8)), so other users can access it",
+                remedy:
+                    "Run `chmod 600 \(path)`, and check whether another user could have copied the key"
             )
         }
         guard status.st_uid == geteuid() || status.st_uid == 0 else {
             throw KeyError(
                 .rootExposed,
-                "\(path) belongs to user \(status.st_uid)",
-                remedy: "give the file to the user the server runs as"
+                "The root key \(path) is owned by another user (UID \(status.st_uid))",
+                remedy: "Change its owner to the user that runs warblerd"
             )
         }
         var warnings: [KeyError] = []
         if Files.device(of: policy.dataDirectory) == status.st_dev {
             let beside = KeyError(
                 .rootBesideData,
-                "\(path) lies on the file system it protects: who steals the disk has both",
-                remedy: "keep the key elsewhere: another disk, a command, the service manager"
+                "The root key \(path) is on the same file system as the data, so a stolen "
+                    + "disk can be decrypted",
+                remedy: "Move the key to another disk, or set `keys.provider` to `exec` or `env`"
             )
             if policy.requiresSeparateDevice { throw beside }
             warnings.append(beside)
@@ -121,13 +124,13 @@ extension RootKeySource {
         guard let value = getenv(variable) else {
             throw KeyError(
                 .rootUnavailable,
-                "the environment has no variable \(variable)",
-                remedy: "set it, or set keys.root to where the key is"
+                "Cannot read the root key, because the environment variable \(variable) is not set",
+                remedy: "Set the variable, or correct `keys.variable`"
             )
         }
         var bytes = Array(UnsafeRawBufferPointer(start: value, count: strlen(value)))
         defer { Cipher.wipe(&bytes) }
-        let secret = try parse(bytes, from: "variable \(variable)")
+        let secret = try parse(bytes, from: "the environment variable \(variable)")
         // The text itself, and not only its name: what starts next must not inherit it.
         memset(value, 0, strlen(value))
         unsetenv(variable)
@@ -154,20 +157,22 @@ extension RootKeySource {
         } catch {
             throw KeyError(
                 .providerUnreachable,
-                "the command for the root key failed: \(error.description)",
-                remedy: "run it by hand as the server's user; the server tries again"
+                "The root key command failed: \(error.description)",
+                remedy: "Test `keys.command` manually as the user that runs warblerd"
             )
         }
         defer { Cipher.wipe(&bytes) }
-        return RootKey(secret: try parse(bytes, from: "the command's output"), warnings: [])
+        return RootKey(secret: try parse(bytes, from: "the output of `keys.command`"), warnings: [])
     }
 
     private static func parse(_ bytes: [UInt8], from place: String) throws(KeyError) -> SecretKey {
         guard var key = RootKeyText.decode(bytes) else {
             throw KeyError(
                 .rootUnavailable,
-                "\(place) holds no key: 32 bytes, or their hexadecimal or base64",
-                remedy: "make one with `warbler keys root new`"
+                "The root key in \(place) is not valid. A root key is 32 bytes in raw, "
+                    + "hexadecimal or Base64 form",
+                remedy:
+                    "Provide the original key. For a new server, generate one with `openssl rand -hex 32`"
             )
         }
         defer { Cipher.wipe(&key) }
@@ -253,8 +258,8 @@ extension RootKeySource {
         } catch {
             throw KeyError(
                 .rootUnavailable,
-                "the root key cannot be written: \(error)",
-                remedy: "choose a path that does not exist in a directory that does"
+                "Cannot write the root key: \(error)",
+                remedy: "Specify a new file in an existing directory"
             )
         }
     }

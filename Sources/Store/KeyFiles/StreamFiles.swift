@@ -16,7 +16,7 @@ package struct FileDraft: ~Copyable, Sendable {
         let draft = Self.draft(of: path)
         let opened = try OpenFile(draft, O_WRONLY | O_CREAT)
         guard flock(opened.descriptor, LOCK_EX | LOCK_NB) == 0 else {
-            throw SystemFailure("another one writes", path)
+            throw SystemFailure("another process is writing", path)
         }
         guard ftruncate(opened.descriptor, 0) == 0, fchmod(opened.descriptor, 0o600) == 0 else {
             throw SystemFailure("truncate", draft)

@@ -12,7 +12,7 @@ struct MemoryFamily: Sendable {
         /// scan reads it all the same.
         var rewritten: Set<[UInt8]> = []
 
-        var error: StoreError { StoreError(.corruption, "a block's checksum does not fit") }
+        var error: StoreError { StoreError(.corruption, "block checksum mismatch") }
 
         func holds(_ key: [UInt8]) -> Bool {
             !KeyOrder.precedes(key, lower) && KeyOrder.precedes(key, upper)

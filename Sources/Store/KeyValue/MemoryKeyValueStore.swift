@@ -151,12 +151,14 @@ package final class MemoryKeyValueStore: KeyValueStore, Sendable {
         var last: [UInt8]?
         while let row = try next() {
             if let last, !KeyOrder.precedes(last, row.key) {
-                throw StoreError(.invalid, "the rows of a table must rise")
+                throw StoreError(.invalid, "the keys of a table file must be in ascending order")
             }
             last = row.key
             row.key.withUnsafeBytes { rows.put($0, row.value) }
         }
-        guard last != nil else { throw StoreError(.invalid, "a table needs a row") }
+        guard last != nil else {
+            throw StoreError(.invalid, "a table file must contain at least one row")
+        }
         try withOpenContents { contents throws(StoreError) in
             if let outage = contents.outage(of: .writes) { throw outage.error }
             contents.tables[path] = rows

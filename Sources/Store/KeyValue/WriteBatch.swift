@@ -50,7 +50,7 @@ package struct WriteBatch: Sendable {
         }
         let declared = (0..<4).reduce(0) { $0 | Int(rep[8 + $1]) << (8 * $1) }
         guard declared == found else {
-            throw .invalid("the batch says \(declared) operations and holds \(found)")
+            throw .invalid("the write batch declares \(declared) operations but contains \(found)")
         }
         count = found
     }

@@ -19,7 +19,10 @@ package enum ClockFloor {
             try reader.expectEnd()
             return floor
         } catch {
-            throw StoreError(.corruption, "the node's clock floor: \(error)")
+            throw StoreError(
+                .corruption,
+                "cannot decode the stored lower bound of the clock: \(error)"
+            )
         }
     }
 

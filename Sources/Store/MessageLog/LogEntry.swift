@@ -186,10 +186,10 @@ package enum LogError: Error, Equatable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .compacted(let first): "the log begins at \(first)"
-        case .beyondEnd(let last): "the log ends at \(last)"
+        case .compacted(let first): "the log is compacted and starts at entry \(first)"
+        case .beyondEnd(let last): "the log ends at entry \(last)"
         case .damaged(let partition, let index, let why):
-            "record \(index) of partition \(partition) is damaged: \(why)"
+            "log entry \(index) of partition \(partition) is corrupt: \(why)"
         case .refused(let why): why
         case .store(let error): error.description
         }

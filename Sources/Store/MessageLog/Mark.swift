@@ -133,12 +133,16 @@ package enum MarkCodec {
     /// Reads one slot; throws for anything but whole bytes.
     package static func decode(slot: ArraySlice<UInt8>) throws(DecodeError) -> Mark {
         var reader = ByteReader(slot)
-        guard Array(try reader.raw(magic.count)) == magic else { throw .invalid("not a mark") }
+        guard Array(try reader.raw(magic.count)) == magic else {
+            throw .invalid("not a durability watermark file")
+        }
         let sequence = try reader.u64()
         let incarnation = try reader.u64()
         let count = Int(try reader.u32())
-        guard try reader.u32() == UInt32(entryCount) else { throw .invalid("another layout") }
-        guard count <= Int(UInt16.max) + 1 else { throw .invalid("\(count) partitions") }
+        guard try reader.u32() == UInt32(entryCount) else {
+            throw .invalid("unexpected number of watermark entries")
+        }
+        guard count <= Int(UInt16.max) + 1 else { throw .invalid("too many partitions (\(count))") }
         var entries: [MarkEntry] = []
         entries.reserveCapacity(min(count, reader.remaining / entryCount))
         for _ in 0..<count {
@@ -162,7 +166,7 @@ package enum MarkCodec {
         }
         let covered = slot.count - reader.remaining
         guard CRC32C.of(slot.prefix(covered)) == (try reader.u32()) else {
-            throw .invalid("bad checksum")
+            throw .invalid("checksum mismatch")
         }
         return Mark(sequence: sequence, incarnation: incarnation, entries: entries)
     }

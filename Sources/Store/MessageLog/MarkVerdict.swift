@@ -2,7 +2,7 @@ internal import KeyValue
 package import Primitives
 
 /// What a node may promise for one partition after a start (architecture 2.5).
-package enum MarkVerdict: Equatable, Sendable {
+package enum MarkVerdict: Equatable, Sendable, CustomStringConvertible {
     /// Everything the mark knows of is there.
     case clean
     /// The end is what was promised, but records below it are damaged. The replica votes and
@@ -12,6 +12,15 @@ package enum MarkVerdict: Equatable, Sendable {
     /// The end itself is not what was promised: no vote, no campaign, no acknowledgement until
     /// rebuilt under a new replica ID, or until the loss is accepted where there is no peer.
     case amnesia(Amnesia)
+
+    package var description: String {
+        switch self {
+        case .clean: "the log is intact"
+        case .hole(let indexes):
+            "corrupt log entries: " + indexes.map { "\($0)" }.joined(separator: ", ")
+        case .amnesia(let cause): cause.description
+        }
+    }
 }
 
 /// How it shows that a replica forgot.
@@ -33,18 +42,20 @@ package enum Amnesia: Equatable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .markMissing: "the mark is gone while the log is not"
+        case .markMissing: "the log exists, but its durability watermark is missing"
         case .endMissing(let have, let promised):
-            "the log ends at \(have) but was promised up to \(promised)"
-        case .endDiffers(let index): "record \(index) is not the one that was promised"
+            "the log ends at entry \(have), but entries up to \(promised) were acknowledged"
+        case .endDiffers(let index):
+            "log entry \(index) differs from the entry that was acknowledged"
         case .termOlder(let have, let promised):
-            "term \(have) is stored but \(promised) was promised"
+            "the stored term is \(have), but the durability watermark has term \(promised)"
         case .termBehindLog(let have, let log):
-            "term \(have) is stored but the log has a record of term \(log)"
-        case .voteDiffers: "the stored vote is not the one that was given"
+            "the stored term is \(have), but the log contains an entry of term \(log)"
+        case .voteDiffers: "the stored vote differs from the vote in the durability watermark"
         case .replicaOlder(let have, let promised):
-            "replica \(have) is stored but \(promised) was promised"
-        case .endDamaged(let why): "the end of the log is damaged: \(why)"
+            "the stored replica ID is \(have), but the durability watermark has replica ID "
+                + "\(promised)"
+        case .endDamaged(let why): "the end of the log is corrupt: \(why)"
         }
     }
 }

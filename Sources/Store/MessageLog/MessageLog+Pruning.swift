@@ -16,7 +16,7 @@ extension MessageLog {
             try check(index)
             // Not yet in the store: the row that is on its way would bring the body back.
             guard index <= durableIndex else {
-                throw .refused("record \(index) is not on disk yet")
+                throw .refused("log entry \(index) is not durable yet")
             }
             let row = try storedRow(at: index)
             guard row.place != .pruned, row.header.bodyCount > 0 else { continue }
@@ -62,7 +62,7 @@ extension MessageLog {
     ) throws(LogError) {
         guard index > base.index else { return }
         guard index <= durableIndex else {
-            throw .refused("records up to \(index) are not on disk yet")
+            throw .refused("the log entries up to \(index) are not durable yet")
         }
         let last = try tail(at: index)
         removeRows(from: .zero, through: index, into: &batch)

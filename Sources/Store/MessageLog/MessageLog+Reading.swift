@@ -105,9 +105,9 @@ extension MessageLog {
             bytes = try store.get(LogKeys.record(partition, index), in: LogFamilies.records)
         } catch {
             guard error.code == .corruption else { throw .store(error) }
-            throw damaged(index, "its block is damaged")
+            throw damaged(index, "its storage block is corrupt")
         }
-        guard let bytes else { throw damaged(index, "there is no row") }
+        guard let bytes else { throw damaged(index, "the entry is missing") }
         return try row(decoding: bytes, at: index)
     }
 
@@ -117,7 +117,7 @@ extension MessageLog {
             throw damaged(index, error.description)
         }
         guard row.header.index == index, row.header.partition == partition else {
-            throw damaged(index, "the row belongs to another place")
+            throw damaged(index, "its header does not match its position in the log")
         }
         return row
     }
@@ -136,7 +136,7 @@ extension MessageLog {
             guard body != nil else { throw damaged(row.header.index, "its body is missing") }
         }
         if let body, !row.header.fits(body[...]) {
-            throw damaged(row.header.index, "its body has another digest")
+            throw damaged(row.header.index, "its body does not match its digest")
         }
         return LogRecord(header: row.header, chain: row.chain, body: body)
     }
@@ -162,7 +162,7 @@ extension MessageLog {
             return try entriesByKey(range, maxBytes: maxBytes)
         }
         if rows.isEmpty || (due < range.upperBound && bytes <= maxBytes) {
-            throw damaged(due, "there is no row")
+            throw damaged(due, "the entry is missing")
         }
         var found: [LogEntry] = []
         var total = 0
@@ -187,7 +187,7 @@ extension MessageLog {
             let entry: LogEntry
             do throws(LogError) { entry = try complete(try storedRow(at: index)).entry } catch {
                 guard case .store(let cause) = error, cause.code == .corruption else { throw error }
-                throw damaged(index, "the block of its body is damaged")
+                throw damaged(index, "the storage block of its body is corrupt")
             }
             bytes += entry.byteSize
             if bytes > maxBytes, !found.isEmpty { break }

@@ -49,7 +49,7 @@ extension MessageLog {
         let holes = try log.knownHoles(mark: mark)
         // The end is the one record whose chain value has nothing behind it to vouch for it.
         if let last = holes.last, last == log.lastIndex {
-            let end = Amnesia.endDamaged("record \(last) fails its check")
+            let end = Amnesia.endDamaged("log entry \(last) failed verification")
             return RecoveredLog(log: log, verdict: .amnesia(end))
         }
         log.holes = holes
@@ -101,14 +101,17 @@ extension MessageLog {
             do throws(LogError) {
                 let record = try complete(try row(decoding: bytes, at: index))
                 if let loss = losses.last, record.header.kind == .lost, loss.last < index {
-                    throw damaged(index, "a loss that nobody accepted")
+                    throw damaged(
+                        index,
+                        "the entry is marked as lost, but the loss was never accepted"
+                    )
                 }
                 tail = record.tail
                 durableIndex = index
                 return
             } catch {
                 guard case .damaged(_, _, let why) = error else { throw error }
-                trouble = trouble ?? "record \(index): \(why)"
+                trouble = trouble ?? "log entry \(index): \(why)"
             }
             candidates.removeAll()
             try scanRows(base.index.next..<index, reverse: true) { index, value in
@@ -162,7 +165,7 @@ private struct MetaRows {
             do throws(DecodeError) {
                 try read(key, value)
             } catch {
-                trouble = trouble ?? "a meta row: \(error)"
+                trouble = trouble ?? "cannot read the log metadata: \(error)"
             }
         }
     }
@@ -180,7 +183,9 @@ private struct MetaRows {
             var row = try checkedReader(value)
             let last = LogIndex(try row.u64())
             try row.expectEnd()
-            guard first <= last else { throw .invalid("a hole ends before it begins") }
+            guard first <= last else {
+                throw .invalid("a range of lost entries ends before it starts")
+            }
             holes.append(first...last)
         case nil: throw .unknownKind(UInt64(rawTag))
         }

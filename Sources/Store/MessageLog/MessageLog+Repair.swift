@@ -27,11 +27,13 @@ extension MessageLog {
         guard let first = copies.first, let last = copies.last else { return }
         try check(first.index)
         try check(last.index)
-        guard last.index <= durableIndex else { throw .refused("the log is not on disk yet") }
+        guard last.index <= durableIndex else { throw .refused("the log is not durable yet") }
         var before = try tail(at: first.index.previous)
         for copy in copies {
             precondition(copy.index == before.index.next, "copies have consecutive indices")
-            guard !copy.isBlank else { throw .refused("a blank copy repairs nothing") }
+            guard !copy.isBlank else {
+                throw .refused("a placeholder entry cannot repair a corrupt entry")
+            }
             let passes = copy.retention == .passing
             let (row, chain) = StoredRow.encode(
                 RecordHeader(copy, in: partition),
@@ -63,7 +65,7 @@ extension MessageLog {
     }
 
     private func misfit(_ index: LogIndex) -> LogError {
-        .refused("the copies from record \(index) on do not fit the chain")
+        .refused("the copies starting at log entry \(index) do not match the hash chain")
     }
 
     /// Accepts that `lost` will not come back (`warbler log accept-loss`): blank records take the
@@ -97,14 +99,16 @@ extension MessageLog {
     ) throws -> LogTail {
         if let lost {
             guard lost.lowerBound >= firstIndex, lost.lowerBound <= lastIndex.next else {
-                throw LogError.refused("the loss must lie in the log or begin at its end")
+                throw LogError.refused("the lost range must be within the log or start at its end")
             }
         }
         guard term >= tail.term, clock > tail.clock else {
-            throw LogError.refused("the record of a loss must follow the log's last")
+            throw LogError.refused(
+                "the entry that records a loss must directly follow the last log entry"
+            )
         }
         guard durableIndex == lastIndex else {
-            throw LogError.refused("the log is not on disk yet")
+            throw LogError.refused("the log is not durable yet")
         }
         // Rows behind the end are what a damaged end left.
         removeRows(from: lastIndex.next, into: &batch)

@@ -99,18 +99,18 @@ extension MessageLog {
         after previous: Digest?,
         _ report: inout VerifyReport
     ) throws(LogError) -> Digest {
-        guard let bytes else { throw damaged(index, "there is no row") }
+        guard let bytes else { throw damaged(index, "the entry is missing") }
         let row = try row(decoding: bytes, at: index)
         let loss = losses.last { $0.first <= index && index <= $0.last.next }
         if let loss, index == loss.last.next, let anchor = loss.anchor {
             guard Digest(of: bytes[..<(RecordHeader.count + Digest.count)]) == anchor else {
-                throw damaged(index, "it is not the record that followed the accepted loss")
+                throw damaged(index, "it differs from the entry that followed the accepted loss")
             }
         } else if let previous, previous.chained(with: row.headerBytes[...]) != row.chain {
-            throw damaged(index, "the chain breaks")
+            throw damaged(index, "the hash chain is broken")
         }
         if row.header.kind == .lost, loss.map({ index <= $0.last }) != true {
-            throw damaged(index, "a loss that nobody accepted")
+            throw damaged(index, "the entry is marked as lost, but the loss was never accepted")
         }
         let record = try complete(row)
         report.intact += 1

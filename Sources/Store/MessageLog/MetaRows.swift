@@ -164,7 +164,7 @@ func checkedReader(
     guard row.count >= 5 else { throw .truncated(needed: 5, left: row.count) }
     let end = row.count - 4
     var stored = ByteReader(row[end...])
-    guard CRC32C.of(row[..<end]) == (try stored.u32()) else { throw .invalid("bad checksum") }
+    guard CRC32C.of(row[..<end]) == (try stored.u32()) else { throw .invalid("checksum mismatch") }
     var reader = ByteReader(row[..<end])
     let version = try reader.u8()
     guard version == expected else { throw .unknownVersion(UInt64(version)) }

@@ -28,22 +28,22 @@ struct StoredRow {
         chain = Digest(try reader.raw(Digest.count))
         let rawPlace = try reader.u8()
         guard let place = BodyPlace(rawValue: rawPlace) else {
-            throw .invalid("unknown place of a body \(rawPlace)")
+            throw .invalid("unknown body location \(rawPlace)")
         }
         self.place = place
         body = reader.rest()
         switch place {
         case .here:
             guard header.retention == .kept else {
-                throw .invalid("a passing body among the kept ones")
+                throw .invalid("a compactable entry is stored as a permanent entry")
             }
         case .passing:
             guard header.retention == .passing, body.isEmpty else {
-                throw .invalid("a kept body among the passing ones")
+                throw .invalid("a permanent entry is stored as a compactable entry")
             }
         case .pruned:
             guard body.isEmpty, header.bodyCount > 0 else {
-                throw .invalid("a pruned record with a body, or without one to prune")
+                throw .invalid("a pruned entry still has a body or is not compactable")
             }
         }
     }

@@ -21,10 +21,10 @@ package final class DataKeyring: @unchecked Sendable {
         current: UInt32
     ) throws(StoreError) {
         guard storeID.count == Int(WDB_STORE_ID_BYTES) else {
-            throw StoreError(.invalid, "a store ID has 16 bytes, not \(storeID.count)")
+            throw StoreError(.invalid, "a store ID must have 16 bytes, but has \(storeID.count)")
         }
         guard let made = wdb_keyring_new(storeID) else {
-            throw StoreError(.ioError, "no memory for the key ring")
+            throw StoreError(.ioError, "cannot allocate memory for the key ring")
         }
         pointer = made
         for (epoch, key) in keys { try add(epoch: epoch, key: key) }
@@ -38,7 +38,7 @@ package final class DataKeyring: @unchecked Sendable {
     /// Adding a key twice is fine; adding another key under a known epoch is not.
     package func add(epoch: UInt32, key: [UInt8]) throws(StoreError) {
         guard key.count == Int(WDB_KEY_BYTES) else {
-            throw StoreError(.invalid, "a data key has 32 bytes, not \(key.count)")
+            throw StoreError(.invalid, "a data key must have 32 bytes, but has \(key.count)")
         }
         try check(wdb_keyring_add(pointer, epoch, key))
     }

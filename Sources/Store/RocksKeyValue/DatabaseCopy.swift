@@ -16,7 +16,7 @@ package struct DatabaseCopy: Sendable {
         package let byte: Int?
 
         package var description: String {
-            byte.map { "\(file) is damaged at byte \($0)" } ?? "\(file) is damaged"
+            byte.map { "\(file) is corrupt at byte \($0)" } ?? "\(file) is corrupt"
         }
     }
 
@@ -231,7 +231,7 @@ extension RocksKeyValueStore {
             let table = options.path + "/" + file.name
             let result = withExtendedLifetime(keyring) { wdb_check_table(keyring?.pointer, table) }
             do throws(StoreError) { try check(result) } catch {
-                throw StoreError(error.code, "\(table) is damaged: \(error.message)")
+                throw StoreError(error.code, "\(table) is corrupt: \(error.message)")
             }
         }
     }
@@ -249,11 +249,14 @@ extension RocksKeyValueStore {
         let current = String(decoding: try content(of: "CURRENT", in: options), as: UTF8.self)
         let name = String(current.prefix { $0 != "\n" })
         guard name.hasPrefix("MANIFEST-"), access(options.path + "/" + name, F_OK) == 0 else {
-            throw StoreError(.corruption, "\(options.path)/CURRENT names no MANIFEST that is there")
+            throw StoreError(
+                .corruption,
+                "\(options.path)/CURRENT does not refer to an existing MANIFEST file"
+            )
         }
         let manifest = RecordFile(reading: try content(of: name, in: options))
         guard manifest.damagedAt == nil, manifest.unreadAt == nil else {
-            throw StoreError(.corruption, "\(options.path)/\(name) is damaged")
+            throw StoreError(.corruption, "\(options.path)/\(name) is corrupt")
         }
         return (name, manifest.records)
     }

@@ -9,7 +9,7 @@ final class RocksDatabase: @unchecked Sendable {
     init(_ options: RocksOptions) throws(StoreError) {
         var opened: OpaquePointer?
         try check(Self.open(options, &opened))
-        guard let opened else { throw StoreError(.ioError, "the store did not open") }
+        guard let opened else { throw StoreError(.ioError, "cannot open the database") }
         pointer = opened
     }
 

@@ -89,7 +89,9 @@ package final class RocksKeyValueStore: KeyValueStore, Sendable {
     ) throws(StoreError) {
         var opened: OpaquePointer?
         try check(wdb_table_new(database.pointer, family.id, path, &opened))
-        guard let table = opened else { throw StoreError(.ioError, "no table writer") }
+        guard let table = opened else {
+            throw StoreError(.ioError, "cannot create a table file writer")
+        }
         do throws(StoreError) {
             while let (key, value) = try next() {
                 try check(wdb_table_put(table, key, key.count, value, value.count))

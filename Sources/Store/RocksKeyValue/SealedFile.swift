@@ -58,7 +58,7 @@ package struct SealedFileWriter: ~Copyable {
         var bytes = [UInt8](repeating: 0, count: Int(WDB_HEADER_BYTES))
         var made: OpaquePointer?
         try check(wdb_frames_create(keyring.pointer, fileClass.rawValue, &bytes, &made))
-        guard let made else { throw StoreError(.ioError, "no frames") }
+        guard let made else { throw StoreError(.ioError, "cannot initialise the file cipher") }
         frames = made
         header += bytes
     }
@@ -122,17 +122,17 @@ package final class SealedFileReader: @unchecked Sendable {
         fileBytes: Int
     ) throws(StoreError) {
         guard header.count == Self.headerBytes else {
-            throw StoreError(.corruption, "shorter than its header")
+            throw StoreError(.corruption, "the file header is truncated")
         }
         let body = fileBytes - Self.headerBytes
         frameCount = (body + Self.sealedFrameBytes - 1) / Self.sealedFrameBytes
         count = body - frameCount * Int(WDB_FRAME_TAG_BYTES)
         guard body >= Int(WDB_FRAME_TAG_BYTES), count >= 0 else {
-            throw StoreError(.corruption, "shorter than an empty sealed file")
+            throw StoreError(.corruption, "the encrypted file is truncated")
         }
         var made: OpaquePointer?
         try check(wdb_frames_open(keyring.pointer, fileClass.rawValue, header, &made))
-        guard let made else { throw StoreError(.ioError, "no frames") }
+        guard let made else { throw StoreError(.ioError, "cannot initialise the file cipher") }
         frames = made
     }
 

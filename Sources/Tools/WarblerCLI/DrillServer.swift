@@ -29,7 +29,10 @@ final class DrillServer {
         }
         var template = Array("\(parent)/\(Self.prefix)XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else {
-            throw Trouble(message: "\(parent): \(String(cString: strerror(errno)))")
+            throw Trouble(
+                message: "Cannot create a temporary directory in \(parent): "
+                    + "\(String(cString: strerror(errno)))"
+            )
         }
         folder = String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
         // A drill that is interrupted ends by its children's end, and tidies up.
@@ -118,7 +121,8 @@ final class DrillServer {
 
     private var lastMessage: String {
         let text = String(decoding: (try? readSmallFile(messages)) ?? [], as: UTF8.self)
-        return text.split(separator: "\n").last.map(String.init) ?? "warblerd ended without a word"
+        return text.split(separator: "\n").last.map(String.init)
+            ?? "warblerd exited without an error message"
     }
 
     private func wait(for child: pid_t) -> Int32 {
@@ -131,7 +135,7 @@ final class DrillServer {
     }
 
     private static func goOn() throws {
-        if wasInterrupted { throw Trouble(message: "it was interrupted") }
+        if wasInterrupted { throw Trouble(message: "the drill was interrupted") }
     }
 
     private func start(_ words: [String], output: String) throws -> pid_t {
@@ -161,7 +165,7 @@ final class DrillServer {
             posix_spawnp(&child, all[0], &actions, &attributes, $0, environ)
         }
         guard result == 0 else {
-            throw Trouble(message: "\(all[0]) could not be started")
+            throw Trouble(message: "cannot run \(all[0]): \(String(cString: strerror(result)))")
         }
         return child
     }

@@ -6,13 +6,23 @@ import Threads
 
 /// How to find the node and how to show what it says.
 struct NodeOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("Socket of the node.", valueName: "path"))
+    @Option(
+        help: ArgumentHelp(
+            "The admin socket of a local node. Overrides $WARBLER_SOCKET and --config.",
+            valueName: "path"
+        )
+    )
     var socket: String?
 
-    @Option(help: ArgumentHelp("Configuration file of the node.", valueName: "file"))
+    @Option(
+        help: ArgumentHelp(
+            "The configuration file of a local node. Overrides $WARBLER_CONFIG.",
+            valueName: "file"
+        )
+    )
     var config: String?
 
-    @Flag(help: "Print the answer as JSON.")
+    @Flag(help: "Print the result as JSON, with unformatted sizes and times.")
     var json = false
 
     /// The file named, or the usual place if there is a file.
@@ -34,7 +44,8 @@ struct NodeOptions: ParsableArguments {
         if let path = socket ?? environmentValue("WARBLER_SOCKET") { return path }
         guard let file = configurationFile else {
             throw Outcome.fail(
-                "no node is named: give --socket PATH or --config FILE, or `warbler login SERVER`",
+                "Cannot find a node to connect to. Pass --socket PATH or --config FILE for a local "
+                    + "node, or run `warbler login SERVER` for a remote server.",
                 Outcome.usage
             )
         }
@@ -42,7 +53,10 @@ struct NodeOptions: ParsableArguments {
             return try Configuration.load(file: file, environment: environment())
                 .adminSocketPath
         } catch {
-            throw Outcome.fail("\(file) has errors:\n\(error)", Outcome.configuration)
+            throw Outcome.fail(
+                "The configuration file \(file) is invalid:\n\(error)",
+                Outcome.configuration
+            )
         }
     }
 
@@ -60,7 +74,7 @@ struct NodeOptions: ParsableArguments {
     /// Read once: a login in another terminal does not send the rest of this command elsewhere.
     private static let chosen = Result<RemoteLogin?, any Error> {
         let login = try RemoteLogin.current()
-        if let login { Terminal.note("At \(login.server.address) as \(login.person).\n") }
+        if let login { Terminal.note("Using \(login.server.address) as \(login.person).\n") }
         return login
     }
 
@@ -120,7 +134,11 @@ struct NodeOptions: ParsableArguments {
                 if let replay = answer["replay"] { progress.show(replay) }
             } catch { isGone = true }
         }
-        throw Outcome.fail("the node does not start: its log says why", Outcome.unreachable)
+        throw Outcome.fail(
+            "The node has not responded for \(Self.startSeconds) seconds. Check its server log, and "
+                + "start it if it is not running.",
+            Outcome.unreachable
+        )
     }
 
     private static var startSeconds: UInt64 { 60 }
@@ -141,7 +159,7 @@ struct NodeOptions: ParsableArguments {
             guard let file = configurationFile else {
                 throw outcome(of: .unreachable(error), at: path)
             }
-            Terminal.note("No node answers at \(path): reading its data directly.\n")
+            Terminal.note("No node is listening on \(path). Opening its data directory directly.\n")
             do throws(AdminClient.Problem) {
                 return try OfflineNode(configurationFile: file).call(request) {
                     progress.show($0)
@@ -159,8 +177,9 @@ struct NodeOptions: ParsableArguments {
         case .unreachable(let error):
             let hint =
                 error.number == EACCES
-                ? "; only the user that runs it, and root, may" : "; is the node running?"
-            return Outcome.fail("no node answers: \(error)\(hint)", Outcome.unreachable)
+                ? "Run this command as root or as the user that runs the node."
+                : "Check that the node is running."
+            return Outcome.fail("The node is unreachable: \(error). \(hint)", Outcome.unreachable)
         case .interrupted(let why): return Outcome.brokeOff(why)
         case .refused(let failure): return Outcome.refusal(failure, json: json)
         }

@@ -12,15 +12,15 @@ struct OfflineNode {
         progress: (AdminValue) -> Void
     ) throws(AdminClient.Problem) -> AdminValue {
         var ends: [Int32] = [0, 0]
-        guard pipe(&ends) == 0 else { throw .interrupted("no pipe could be made") }
+        guard pipe(&ends) == 0 else { throw .interrupted("cannot create a pipe to warblerd") }
         let child = start(request, output: ends[1])
         close(ends[1])
         defer { close(ends[0]) }
         guard let child else {
-            throw .interrupted("\(Self.daemonPath) could not be started")
+            throw .interrupted("cannot start \(Self.daemonPath)")
         }
         guard let stream = fdopen(dup(ends[0]), "r") else {
-            throw .interrupted("the pipe could not be read")
+            throw .interrupted("cannot read the output of warblerd")
         }
         defer { fclose(stream) }
         let answer = read(stream, progress)
@@ -29,7 +29,7 @@ struct OfflineNode {
         switch answer {
         case .result(let value): return value
         case .failure(let failure): throw .refused(failure)
-        default: throw .interrupted("warblerd ended without an answer; its message is above")
+        default: throw .interrupted("warblerd exited without a result (see its message above)")
         }
     }
 

@@ -9,7 +9,7 @@ import KeyFiles
 struct RecoveryOption: ParsableArguments {
     @Option(
         name: .customLong("recovery-file"),
-        help: ArgumentHelp("The file with the recovery key.", valueName: "file")
+        help: ArgumentHelp("The recovery file, which contains the recovery key.", valueName: "file")
     )
     var path = "warbler-recovery.txt"
 
@@ -21,7 +21,9 @@ struct RecoveryOption: ParsableArguments {
         guard let text else { return nil }
         guard let file = RecoveryFile(String(decoding: text, as: UTF8.self)) else {
             throw Outcome.fail(
-                "\(path) holds no recovery key: it has 14 groups of four letters and digits",
+                "\(path) does not contain a valid recovery key. A recovery key "
+                    + "consists of 14 groups of four letters and digits. Check the file for "
+                    + "typing errors.",
                 Outcome.refused
             )
         }
@@ -30,7 +32,11 @@ struct RecoveryOption: ParsableArguments {
 
     func readKnown() throws -> RecoveryFile {
         if let known = try read() { return known }
-        throw Outcome.fail("there is no \(path): say --recovery-file FILE", Outcome.refused)
+        throw Outcome.fail(
+            "The recovery file \(path) does not exist. Specify its location with "
+                + "--recovery-file FILE.",
+            Outcome.refused
+        )
     }
 
     /// Makes the file where there is none: before anything is closed with its key.
@@ -42,8 +48,9 @@ struct RecoveryOption: ParsableArguments {
         if let known = try read() {
             guard known.signer == nil || known.signer == signer else {
                 throw Outcome.fail(
-                    "\(path) is of another server, and \(name) would not be restored with it: say another "
-                        + "--recovery-file",
+                    "The recovery file \(path) belongs to another server and cannot be "
+                        + "used to restore \(name). Specify a different file with "
+                        + "--recovery-file.",
                     Outcome.refused
                 )
             }
@@ -53,8 +60,9 @@ struct RecoveryOption: ParsableArguments {
             let made = RecoveryFile(try RecoveryKey(), signer: signer)
             try writeOwnFile(Array(made.text(for: name).utf8), to: path)
             Terminal.note(
-                "A new recovery key is in \(path). Keep it apart from the backups, and on paper: without it, "
-                    + "nobody can open them.\n"
+                "Created a new recovery key in \(path). Backups and snapshots cannot "
+                    + "be decrypted without this key. Store the file separately from the "
+                    + "server and the backups, and keep a printed copy.\n"
             )
             return made
         } catch { throw Outcome.fail("\(error)", Outcome.refused) }

@@ -1,15 +1,63 @@
 import AdminProtocol
+import Threads
 
-/// Lays an answer out for a person: members one below the other, lists of objects as tables.
+/// A text formatter for command results. It prints one field per line, and a list of objects as a table.
+///
+/// The name of an integer field selects its format: `bytes` and `…_bytes` are sizes; `…_ms`, `seconds` and
+/// `…_seconds` are durations; `timestamp`, `…_at` and `…_until` are milliseconds since the Unix epoch.
 enum Report {
     static func text(_ value: AdminValue) -> String {
         lines(value, indent: "").joined(separator: "\n")
     }
 
-    /// `records 120000, percent 40`
+    /// Returns all fields on one line, such as `entries 120000, percent 40`.
     static func oneLine(_ value: AdminValue) -> String {
         guard let members = value.object else { return scalar(value) }
-        return members.map { "\($0.name) \(scalar($0.value))" }.joined(separator: ", ")
+        return members.map { "\(label($0.name)) \(field($0))" }.joined(separator: ", ")
+    }
+
+    /// Returns a size in binary units, such as `512 B` or `1.5 GiB`.
+    static func size(_ bytes: some BinaryInteger) -> String {
+        guard bytes >= 1_024 else { return "\(bytes) B" }
+        var tenths = Double(bytes) / 102.4
+        var units = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"][...]
+        while tenths.rounded() >= 10_240, units.count > 1 {
+            tenths /= 1_024
+            units.removeFirst()
+        }
+        return "\(tenths.rounded() / 10) \(units[units.startIndex])"
+    }
+
+    /// Returns a duration in its two largest units, such as `250ms`, `3m 20s` or `2d 5h`.
+    static func duration(milliseconds: some BinaryInteger) -> String {
+        let total = Int64(clamping: milliseconds)
+        guard total >= 1_000 else { return total == 0 ? "0s" : "\(total)ms" }
+        let seconds = total / 1_000
+        let parts = [
+            (seconds / 86_400, "d"), (seconds / 3_600 % 24, "h"), (seconds / 60 % 60, "m"),
+            (seconds % 60, "s"),
+        ]
+        return parts.drop { $0.0 == 0 }.prefix(2).filter { $0.0 > 0 }.map { "\($0)\($1)" }
+            .joined(separator: " ")
+    }
+
+    /// Returns a time since the Unix epoch as a date, such as `2026-12-26 16:43:36 UTC`.
+    static func time(milliseconds: some BinaryInteger) -> String {
+        let text = utc(milliseconds: UInt64(clamping: milliseconds))
+        return String(text.dropLast().map { $0 == "T" ? " " : $0 }) + " UTC"
+    }
+
+    private static func field(_ member: AdminValue.Member) -> String {
+        guard let number = member.value.integer else { return scalar(member.value) }
+        switch member.name.split(separator: "_").last {
+        case "bytes": return size(number)
+        case "ms": return duration(milliseconds: number)
+        case "seconds":
+            let (product, overflow) = number.multipliedReportingOverflow(by: 1_000)
+            return duration(milliseconds: overflow ? .max : product)
+        case "at", "until", "timestamp": return time(milliseconds: number)
+        default: return scalar(member.value)
+        }
     }
 
     private static func lines(_ value: AdminValue, indent: String) -> [String] {
@@ -22,7 +70,7 @@ enum Report {
 
     private static func group(_ members: [AdminValue.Member], indent: String) -> [String] {
         let simple = members.filter { !isNested($0.value) }
-        let width = simple.map(\.name.count).max() ?? 0
+        let width = simple.map { label($0.name).count }.max() ?? 0
         var result: [String] = []
         for member in members {
             if isNested(member.value) {
@@ -30,7 +78,7 @@ enum Report {
                 result += lines(member.value, indent: indent + "  ")
             } else {
                 let name = padded(label(member.name), to: width)
-                result.append("\(indent)\(name)  \(scalar(member.value))")
+                result.append("\(indent)\(name)  \(field(member))")
             }
         }
         return result
@@ -49,7 +97,7 @@ enum Report {
         for row in rows {
             table.append(
                 columns.map { column in
-                    row.first { $0.name == column }.map { scalar($0.value) } ?? ""
+                    row.first { $0.name == column }.map(field) ?? ""
                 }
             )
         }
@@ -77,7 +125,7 @@ enum Report {
         case .null: "-"
         case .bool(let flag): flag ? "yes" : "no"
         case .string(let text): printable(text)
-        case .array(let items) where items.isEmpty: "none"
+        case .array(let items): items.isEmpty ? "none" : items.map(scalar).joined(separator: ", ")
         case .object(let members) where members.isEmpty: "none"
         default: value.json()
         }
@@ -98,8 +146,14 @@ enum Report {
         )
     }
 
+    /// Returns a field's name without its unit, because the formatted value shows the unit.
     private static func label(_ name: String) -> String {
-        String(name.map { $0 == "_" ? " " : $0 })
+        let words = name.split(separator: "_")
+        guard let last = words.last, ["bytes", "ms", "seconds"].contains(last) else {
+            return words.joined(separator: " ")
+        }
+        guard words.count > 1 else { return last == "bytes" ? "size" : "duration" }
+        return words.dropLast().joined(separator: " ")
     }
 
     private static func padded(_ text: String, to width: Int) -> String {

@@ -43,11 +43,11 @@ enum Terminal {
         defer { tcsetattr(STDIN_FILENO, TCSADRAIN, &saved) }
         note("Password for \(name): ")
         let first = readLine(strippingNewline: true)
-        note("\nThe same again: ")
+        note("\nConfirm password:  ")
         let second = readLine(strippingNewline: true)
         note("\n")
         guard let first, first == second else {
-            complain("the two differ")
+            complain("The passwords do not match.")
             return nil
         }
         return first

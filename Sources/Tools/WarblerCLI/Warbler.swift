@@ -1,5 +1,6 @@
 import AdminProtocol
 import ArgumentParser
+import Observability
 
 /// The command line of a running node. Everything but `explain` and `config` is asked of the
 /// daemon over its local socket, or after `warbler login` over HTTPS; this program opens no data itself.
@@ -7,17 +8,31 @@ import ArgumentParser
 struct Warbler: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "warbler",
-        abstract: "Looks after a Warbler node.",
+        abstract: "Administer a Warbler Matrix homeserver.",
         discussion: """
-            A command goes to the first of these, and never to another: the node of this machine that is named by \
-            --socket, $WARBLER_SOCKET, --config or $WARBLER_CONFIG; the server of `warbler login`, until \
-            `warbler logout`; the node of /etc/warbler/warbler.yaml for root, and of \
-            ~/.config/warbler/warbler.yaml for others.
+            This program sends commands to a node, which is a running `warblerd` process. It uses \
+            the first target in this list that is set, and does not try another target if that one \
+            fails:
 
-            Exit status: 0 done; 1 refused or failed; 2 done, and something is wrong with the \
-            data; 64 wrong usage; 69 no node answers; 76 the answer broke off, so the outcome \
-            is unknown; 78 the configuration has errors.
+              1. The local node selected by --socket, $WARBLER_SOCKET, --config or
+                 $WARBLER_CONFIG, in that order.
+              2. The remote server that you logged in to with `warbler login`.
+              3. The local node configured in ~/.config/warbler/warbler.yaml or in
+                 /etc/warbler/warbler.yaml. For root, the file in /etc comes first.
+
+            Only root and the operating system user that runs a node can use its local socket. On \
+            a remote server, your role determines which commands you can run.
+
+            Exit statuses:
+              0   The command succeeded.
+              1   The command failed or was refused.
+              2   A check found corrupt or inconsistent data.
+              64  The command line is invalid.
+              69  The node is unreachable.
+              76  The connection was lost. The command may or may not have taken effect.
+              78  The configuration is invalid.
             """,
+        version: BuildInfo.versionLine(of: "warbler"),
         subcommands: [
             LoginCommand.self, LogoutCommand.self,
             UserCommands.self, ReportCommands.self, MediaCommands.self, DirectoryCommands.self,
@@ -45,11 +60,17 @@ enum Outcome {
     }
 
     static func brokeOff(_ why: String) -> ExitCode {
-        fail("the answer broke off, so the outcome is unknown: \(why)", interrupted)
+        fail(
+            "No complete response was received: \(why). The command may or may not have taken "
+                + "effect. Check its result before you retry.",
+            interrupted
+        )
     }
 
     static func refusal(_ failure: AdminFailure, json: Bool) -> ExitCode {
-        let hint = failure.code.hasPrefix("E-") ? " (warbler explain \(failure.code))" : ""
+        let hint =
+            failure.code.hasPrefix("E-")
+            ? "\nFor details, run `warbler explain \(failure.code)`." : ""
         if json { Terminal.show(AdminReply.failure(failure).line) }
         // No server rewrites the terminal of who asks it.
         let lines = "\(failure.message) [\(failure.code)]\(hint)".split(separator: "\n")

@@ -18,8 +18,14 @@ func measureAudit(seconds: Double, in folder: String) throws {
     }
     let details = AuditDetail.change(from: "open", to: "locked")
     let lines = (0..<UInt64(seconds * 50_000)).map {
-        AuditLine(time: $0, action: "user.lock", outcome: "done", details: details, sealed: parts)
-            .encoded
+        AuditLine(
+            time: $0,
+            action: "user.lock",
+            outcome: "succeeded",
+            details: details,
+            sealed: parts
+        )
+        .encoded
     }
     let hashes = lines.map { MerkleTree.hash(ofLeaf: $0[...]) }
     var tree = MerkleTree()

@@ -91,7 +91,7 @@ join() {
     [ -f "$DIR/data/peers" ] || words+=(--address "127.0.0.1:$PEER_PORT")
     ask 1 "${words[@]}" | sed -n 's/.*"token" *: *"\([^"]*\)".*/\1/p' |
         "$WARBLERD" --config "$at/warbler.yaml" ${FLAGS[@]+"${FLAGS[@]}"} --join - \
-            --host "127.0.0.1:$((PEER_PORT + $1 - 1))" >/dev/null
+            --advertise-address "127.0.0.1:$((PEER_PORT + $1 - 1))" >/dev/null
 }
 
 start_node() {
@@ -104,7 +104,7 @@ wait_whole() {
     local seen
     for _ in $(seq 600); do
         seen=$(ask 1 cluster status) || true
-        case $seen in *'"survives_more_failures": '$(((NODES - 1) / 2))*) return 0 ;; esac
+        case $seen in *'"failure_tolerance": '$(((NODES - 1) / 2))*) return 0 ;; esac
         sleep 0.1
     done
     echo "the cluster stays as it is: $seen" >&2

@@ -170,7 +170,7 @@ struct PeerLinksTests {
             let ours = Refusal.otherVersion(LinkProtocol.version)
             try await later.desk.wait { $1.contains { $0.isFailure(.refused(ours)) } }
             // The one that refuses does not say its own version of the other.
-            #expect(ours.complaint.contains("this node, which speaks \(LinkProtocol.version)"))
+            #expect(ours.complaint.contains("version \(LinkProtocol.version), which this node"))
         }
     }
 

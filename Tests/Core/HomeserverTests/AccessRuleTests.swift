@@ -23,7 +23,7 @@ struct AccessRuleTests {
             for other in Role.allCases where !may(other).isSubset(of: may(role)) {
                 let (own, asker) = (holder(role), Access.Asker.desk(holder(role)))
                 #expect(!role.includes(other))
-                for action in [AccessAction.helpPeople, .managePeople, .erasePeople, .giveRoles] {
+                for action in [AccessAction.supportUsers, .manageUsers, .eraseUsers, .assignRoles] {
                     #expect(Access.decide(asker, action, on: holder(other, "@b:t")).answer == .no)
                     for subject in [own, holder(.person, "@b:t")] {
                         #expect(
@@ -34,7 +34,7 @@ struct AccessRuleTests {
             }
         }
         let own = holder(.administrator)
-        #expect(Access.decide(.desk(own), .giveRoles, on: own, giving: .support).answer == .yes)
+        #expect(Access.decide(.desk(own), .assignRoles, on: own, giving: .support).answer == .yes)
     }
 
     @Test("A chat session only chats, and a locked owner is a stranger")

@@ -47,7 +47,7 @@ struct AuditTests {
         let command = Command.Action.audited(Audited(.lockAccount(lock), draft))
         let leaf = try #require(try leaves(in: leader.run(command)).first)
         #expect(try leader.reader.account(anna)?.locks == .byAdministrator)
-        let (gone, rest) = (AuditLine.erased, ["owner", "open", "locked"])
+        let (gone, rest) = (AuditLine.erased, ["owner", "active", "locked"])
         #expect(try read(leaf) == ["@sam:t", "::1", anna] + rest)
         #expect(try read(leaf, without: [9]) == ["@sam:t", gone, anna] + rest)
         #expect(try read(leaf, without: [1]) == ["@sam:t", "::1", gone] + rest)

@@ -141,7 +141,9 @@ struct CommandCodecTests {
     func nesting() {
         let layer = "21010440613a7400"
         let whole = Self.head + String(repeating: layer, count: 100_000)
-        #expect(throws: DecodeError.invalid("confirmed twice")) { try Command(bytes(whole)[...]) }
+        #expect(throws: DecodeError.invalid("nested password confirmation")) {
+            try Command(bytes(whole)[...])
+        }
     }
 
     @Test("Whatever bytes come, a command is read or refused", arguments: GoldenCommand.all)

@@ -119,7 +119,7 @@ struct FactorTests {
             #expect(try leader.run(change(.addPasskey(passkey(number, count: 0)))).rejection == nil)
         }
         let refusal = try leader.run(change(.addPasskey(passkey(99, count: 0)))).rejection
-        #expect(refusal?.status == 400 && refusal?.message.contains("remove one") == true)
+        #expect(refusal?.status == 400 && refusal?.message.contains("Remove one") == true)
     }
 
     @Test("An account is open once there is no reason left to lock it")

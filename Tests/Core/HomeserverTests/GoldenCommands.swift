@@ -342,18 +342,18 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .audited(Audited(.beginMonth(BeginMonth(5)), draft)),
-            hex: "7801016104646f6e65010440613a74000000000001016e01760001020304007b0105"
+            hex: "7801016109737563636565646564010440613a74000000000001016e01760001020304007b0105"
         ),
         GoldenCommand(
             action: .noteActs(NoteActs([draft])),
-            hex: "790101016104646f6e65010440613a74000000000001016e0176000102030400"
+            hex: "790101016109737563636565646564010440613a74000000000001016e0176000102030400"
         ),
         GoldenCommand(action: .signCheckpoint(SignCheckpoint(seed: 1)), hex: "7a0101"),
         GoldenCommand(action: .beginMonth(BeginMonth(300)), hex: "7b01ac02"),
         GoldenCommand(action: .setAuditMemo(SetAuditMemo("n", "v")), hex: "7c01016e0176"),
         GoldenCommand(
             action: .countFailures(CountFailures([.init(time: 6, count: 7, draft: draft)])),
-            hex: "7d01010607016104646f6e65010440613a74000000000001016e0176000102030400"
+            hex: "7d01010607016109737563636565646564010440613a74000000000001016e0176000102030400"
         ),
         GoldenCommand(
             action: .setForeignAccount(SetForeignAccount("n", userID: alice, basis: nil)),

@@ -82,7 +82,9 @@ struct Forger: ParsableCommand {
     }
 
     private func forge(_ entries: [LogEntry], _ signer: CheckpointSigner) throws -> [LogEntry] {
-        let lie = AuditLineAdded(AuditLine(time: 1, action: "nothing.happened", outcome: "done"))
+        let lie = AuditLineAdded(
+            AuditLine(time: 1, action: "nothing.happened", outcome: "succeeded")
+        )
         var (tree, number) = (MerkleTree(), 0)
         var forged: [LogEntry] = []
         for entry in entries {

@@ -38,4 +38,4 @@ def restart_off(cluster, node, seconds):
     node.settings = {**node.settings, "testing": {"clock_check_seconds": 5}}
     node.write_config()
     node.start()
-    eventually(lambda: "E-NODE-CLOCK" in node.log_text()[before:], "the node logs E-NODE-CLOCK")
+    eventually(lambda: "E-CLOCK-SKEW" in node.log_text()[before:], "the node logs E-CLOCK-SKEW")

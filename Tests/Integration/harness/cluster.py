@@ -23,7 +23,7 @@ class Cluster:
         self.nodes["a"] = founder or self.make("a").start()
         for name in "bcdefg"[: count - 1]:
             self.add(name)
-        self.wait_until(lambda seen: seen["survives_more_failures"] == (count - 1) // 2)
+        self.wait_until(lambda seen: seen["failure_tolerance"] == (count - 1) // 2)
 
     def make(self, name):
         """A node that belongs to no cluster yet."""
@@ -48,7 +48,7 @@ class Cluster:
         # Others on this machine may look for a free port at the same moment.
         host = f"{host or hosts.get(node.port, '127.0.0.1')}:{free_port()}"
         words = [*node.wrapper, binary("warblerd"), "--config", str(node.config)]
-        return [*words, "--join", "-", "--host", host, *more]
+        return [*words, "--join", "-", "--advertise-address", host, *more]
 
     def join(self, node, token, *more, host=None):
         """Has a machine let in; the finished process."""
@@ -106,6 +106,6 @@ class Cluster:
             for one in seen["partitions"]:
                 # Who has lost the lead may not know yet.
                 if one["leader"]:
-                    place = (one["last"], one["term"])
+                    place = (one["last_index"], one["term"])
                     leaders[place] = node
         return leaders[max(leaders)]

@@ -61,7 +61,7 @@ and knows where it stands. *Later* is in its turn on the way to the whole API; *
 """
 
 TAIL = """
-Guests are refused at registration. `GET /publicRooms` asks for a login unless `server.directory_without_login`
+Guests are refused at registration. `GET /publicRooms` asks for a login unless `server.public_room_directory`
 is set. `event_fields` of a filter is checked and otherwise ignored, as the specification allows. Push rules
 judge mentions by `m.mentions` alone: the rules that search texts for names left the specification with
 v1.17.

@@ -54,7 +54,7 @@ class Desk:
     def hire(self, role):
         """Makes the account and gives it its role, on the machine."""
         self.node.create_account(self.name, self.password)
-        self.node.cli("role", "give", self.name, role)
+        self.node.cli("role", "assign", self.name, role)
         return self
 
     def start(self, *words):

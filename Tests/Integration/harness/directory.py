@@ -74,7 +74,7 @@ access to * by dn.exact="{SEARCHER}" read by * none
     def settings(self, **changes):
         """For a node that asks this directory."""
         return {
-            "addresses": [f"ldaps://127.0.0.1:{self.tls_port}"],
+            "uris": [f"ldaps://127.0.0.1:{self.tls_port}"],
             "ca_file": str(self.authority),
             "bind_dn": SEARCHER,
             "bind_password": SEARCHER_PASSWORD,

@@ -194,14 +194,14 @@ _FORMS = {
     ],
     "POST /warbler/login": [{"login": "LOGIN", "user": "a", "password": "a", "answer": "", "code": "", "recovery": ""}],
     "POST /warbler/register": [{"login": "LOGIN", "answer": "register", "user": "a", "password": "a", "token": "a"}],
-    "POST /warbler/link": [{"is": "a", "password": "a"}],
+    "POST /warbler/link": [{"token": "a", "password": "a"}],
     "POST /warbler/device": [{"client_id": "warbler"}],
     "POST /warbler/revoke": [{"token": "a"}],
     "POST /warbler/logout/{provider}": [{"logout_token": "a"}],
     "POST /warbler/token": [
         {"grant_type": "authorization_code", "code": "a", "client_id": "a", "redirect_uri": "a", "code_verifier": "a"},
         {"grant_type": "refresh_token", "refresh_token": "a"},
-        {"grant_type": "urn:ietf:params:oauth:grant-type:device_code", "device_code": "a", "answer": "a"},
+        {"grant_type": "urn:ietf:params:oauth:grant-type:device_code", "device_code": "a", "confirmation_code": "a"},
     ],
 }  # fmt: skip
 _QUERY = {"version": "1", "dir": "b", "width": "32", "height": "32", "ts": "1", "timeout_ms": "1"}

@@ -140,7 +140,7 @@ class Node:
             "keys": {"provider": "file", "path": str(self.key)},
             # A small test disk is no reason to refuse writes.
             "storage": {"reserve_low_bytes": 0, "reserve_critical_bytes": 0},
-            "passwords": {"memory_bytes": 8 << 20, "passes": 1},
+            "passwords": {"argon2_memory_bytes": 8 << 20, "argon2_passes": 1},
             "limits": {"rooms_per_user_per_day": 100_000, "invites_per_user_per_day": 100_000},
             "rate_limits": dict(_UNLIMITED),
             "metrics": {"serve": "loopback"},

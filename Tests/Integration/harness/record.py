@@ -17,7 +17,7 @@ def audit(node, *words, **how):
 
 def lines(node, action, **said):
     """Those of an action that say this."""
-    found = audit(node, "list", "--action", action, "--count", 10_000)["lines"]
+    found = audit(node, "list", "--action", action, "--count", 10_000)["entries"]
     return [line for line in found if said.items() <= line.items()]
 
 
@@ -53,7 +53,7 @@ class Rsyslog:
         #: For the section `audit`.
         self.settings = {
             "syslog_host": "localhost", "syslog_port": self.port,
-            "syslog_ca_file": str(self.certificate.chain), "syslog_identity_file": str(both),
+            "syslog_ca_file": str(self.certificate.chain), "syslog_client_certificate_file": str(both),
         }  # fmt: skip
 
     def __enter__(self):

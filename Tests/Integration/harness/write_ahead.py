@@ -99,6 +99,6 @@ def lost(damaged):
     return {
         (row["partition"], index)
         for row in damaged
-        if row["index"] is not None
-        for index in range(row["index"], row["to"] + 1)
+        if row["first_index"] is not None
+        for index in range(row["first_index"], row["last_index"] + 1)
     }

@@ -76,7 +76,7 @@ def _goes_on(node, clients, room, early, late):
     there = {event["event_id"] for event in page_to_start(cleo, room)}
     assert set(after) <= there, "what was sent after the loss is gone"
     assert set(anna.sync(full_state=True)["rooms"]["join"]) == {room, other}
-    assert json.loads(node.cli("log", "verify", "--json").stdout)["damaged"] == []
+    assert json.loads(node.cli("log", "verify", "--json").stdout)["corrupt"] == []
     compared = node.cli("rebuild", "--json", check=False)
     assert compared.returncode == 0, f"rows and log differ: {compared.stdout}{compared.stderr}"
     cleo.close()
@@ -95,30 +95,30 @@ def test_truncated_log_is_refused_until_the_operator_accepts_the_loss(context):
     with open(wal, "r+b") as file:
         file.truncate(size - (size - 4096) // 3)
 
-    _refused(node, "E-NODE-AMNESIA")
-    _refused(node, "E-NODE-AMNESIA")  # Refusing it once does not make it right.
-    damaged = _verify(node, status=2)["damaged"]
-    words = [row["word"] for row in damaged]
+    _refused(node, "E-LOG-TRUNCATED")
+    _refused(node, "E-LOG-TRUNCATED")  # Refusing it once does not make it right.
+    damaged = _verify(node, status=2)["corrupt"]
+    words = [row["loss_id"] for row in damaged]
     assert words, damaged
-    assert all(re.fullmatch(r"(\d+|keys):(\d+-\d+|promise)", word) for word in words), words
+    assert all(re.fullmatch(r"(\d+|keys):(\d+-\d+|hard-state)", word) for word in words), words
 
     said = _log(node, "accept-loss", status=1)
     assert all(word in said.stderr for word in words), said.stderr
-    _log(node, "accept-loss", "--yes-lose", "1:1-1", status=1)
-    done = node.offline("log.accept-loss", {"words": []})
+    _log(node, "accept-loss", "--confirm-loss", "1:1-1", status=1)
+    done = node.offline("log.accept-loss", {"loss_ids": []})
     assert done.returncode == 1 and "E-LOG-UNCONFIRMED" in done.stdout, done.stdout + done.stderr
-    _refused(node, "E-NODE-AMNESIA")
-    assert _verify(node, status=2)["damaged"] == damaged, "a refused acceptance changed something"
+    _refused(node, "E-LOG-TRUNCATED")
+    assert _verify(node, status=2)["corrupt"] == damaged, "a refused acceptance changed something"
 
-    done = _log(node, "accept-loss", "--yes-lose", *words, status=0)
-    assert "a loss was accepted" in done.stderr, done.stderr
-    assert _verify(node, status=0)["damaged"] == []
+    done = _log(node, "accept-loss", "--confirm-loss", *words, status=0)
+    assert "log loss accepted" in done.stderr, done.stderr
+    assert _verify(node, status=0)["corrupt"] == []
     partition = words[0].split(":")[0]
     kinds = [
-        (row["kind"], row.get("lost"))
+        (row["kind"], row.get("lost_indexes"))
         for row in json.loads(
             _log(node, "inspect", partition, "--count", "1000", "--json", status=0).stdout
-        )["records"]
+        )["entries"]
     ]
     assert "lossAccepted" in [kind for kind, _ in kinds], kinds[-5:]
     assert f"{partition}:{dict(kinds)['lossAccepted']}" in [*words, f"{partition}:None"], kinds
@@ -157,8 +157,8 @@ def test_bit_flip_loses_only_the_damaged_records_and_none_once_repaired(context)
 
     before = {path.name: path.read_bytes() for path in wal.parent.iterdir() if path.is_file()}
     for _ in range(2):
-        _refused(node, "E-LOG-HOLE")
-        assert f"log/{wal.name} is damaged at byte" in node.log_text(), node.log_tail()
+        _refused(node, "E-LOG-CORRUPT")
+        assert f"log/{wal.name} is corrupt at byte" in node.log_text(), node.log_tail()
         after = {path.name: path.read_bytes() for path in wal.parent.iterdir() if path.is_file()}
         assert after == before, "a start that refused the log changed it"
     _flip(wal, byte)
@@ -167,13 +167,13 @@ def test_bit_flip_loses_only_the_damaged_records_and_none_once_repaired(context)
     assert set(sent) <= there, f"{len(set(sent) - there)} messages are gone with the bit put right"
     node.stop()
 
-    damaged = _verify(left, status=2)["damaged"]
+    damaged = _verify(left, status=2)["corrupt"]
     lost = write_ahead.lost(damaged)
     assert lost and lost <= at_stake, f"{sorted(lost - at_stake)[:9]} was not hit"
-    words = [row["word"] for row in damaged]
+    words = [row["loss_id"] for row in damaged]
     said = _log(left, "accept-loss", status=1)
     assert all(word in said.stderr for word in words), said.stderr
-    _log(left, "accept-loss", "--yes-lose", *words, status=0)
+    _log(left, "accept-loss", "--confirm-loss", *words, status=0)
     assert list(left.data.glob("log-before-loss-*")), "the log as it was is not kept"
     left.start()
     with anna.twin(left.port) as reader:
@@ -192,32 +192,32 @@ def test_log_without_its_mark_file_is_refused_until_the_operator_accepts_the_los
     node, clients, room, early, late = _prepare(context)
     node.stop()
     (node.data / "mark").unlink()
-    _refused(node, "E-NODE-MARK")
-    _refused(node, "E-NODE-MARK")
-    assert [row["word"] for row in _verify(node, status=2)["damaged"]] == ["mark"]
-    _log(node, "accept-loss", "--yes-lose", "mark", status=0)
+    _refused(node, "E-NODE-WATERMARK")
+    _refused(node, "E-NODE-WATERMARK")
+    assert [row["loss_id"] for row in _verify(node, status=2)["corrupt"]] == ["watermark"]
+    _log(node, "accept-loss", "--confirm-loss", "watermark", status=0)
     node.start()
     kept = _goes_on(node, clients, room, early, late)
     assert kept == late, "nothing was missing, and something is"
     # The new mark remembers: the same again is noticed again.
     node.stop()
     (node.data / "mark").unlink()
-    _refused(node, "E-NODE-MARK")
+    _refused(node, "E-NODE-WATERMARK")
 
 
 @pytest.mark.timeout(30)
 def test_accept_loss_is_refused_on_a_running_node_or_an_intact_log(context):
     node = context.node(settings=SETTINGS).start()
-    done = node.cli("log", "accept-loss", "--yes-lose", "1:1-1", check=False)
+    done = node.cli("log", "accept-loss", "--confirm-loss", "1:1-1", check=False)
     assert done.returncode == 1 and "E-NODE-LOCKED" in done.stderr, done.stderr
     node.stop()
-    done = _log(node, "accept-loss", "--yes-lose", "1:1-1", status=1)
-    assert "E-LOG-SOUND" in done.stderr, done.stderr
+    done = _log(node, "accept-loss", "--confirm-loss", "1:1-1", status=1)
+    assert "E-LOG-INTACT" in done.stderr, done.stderr
     _log(node, "accept-loss", status=1)
     node.start()
     node.stop()
     # A disk that is not mounted has no records either, and nothing is made there.
     empty = context.node("empty", settings=SETTINGS)
     done = empty.cli("log", "verify", "--config", str(empty.config), check=False)
-    assert done.returncode != 0 and "there is no log" in done.stderr, done
+    assert done.returncode != 0 and "contains no log" in done.stderr, done
     assert not list(empty.data.iterdir())

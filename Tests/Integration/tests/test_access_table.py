@@ -1,4 +1,4 @@
-"""Three nodes are held to tables that people wrote: roles × actions in Specs/Explanation/AccessControl.md, and the addresses here."""
+"""Checks a three-node cluster against hand-written tables of roles, commands and client addresses."""
 
 import itertools
 import json
@@ -17,9 +17,37 @@ from harness.wire import Connection
 
 
 ROOT = Path(__file__).resolve().parents[3]
-NOT_FROM_HERE = b"does not let you in from this network"
+NOT_FROM_HERE = b"Access is not allowed from this network"
 #: Of requests that are refused late.
 AT_ONCE = 400
+
+ROLES = "owner administrator operator moderator auditor support".split()
+#: Permission: (access for each of ROLES, commands). "✓" is allowed, "2" needs approval and "-" is denied. The local admin
+#: socket may run every command. Maintain this table by hand: it must stay independent of AccessTable.swift.
+PERMISSIONS = {
+    "access.own":       ("✓ ✓ ✓ ✓ ✓ ✓", "access explain, audit witness"),
+    "cluster.read":     ("✓ ✓ ✓ - ✓ -", "status, keys status, backup status, backup report, backup signer, cluster status, "
+                                        "cluster show, cluster can-stop, cluster token list"),
+    "cluster.manage":   ("✓ ✓ ✓ - - -", "keys rotate, log verify, log inspect, log digest, rebuild, backup drill, "
+                                        "cluster drain, cluster undrain, cluster transfer-leadership, cluster remove, "
+                                        "cluster address, cluster token revoke"),
+    "backups.stop":     ("✓ - - - - -", "backup stop"),
+    "data.export":      ("- - - - - -", "backup start, snapshot export, cluster add, cluster recover, log accept-loss, "
+                                        "backup note-drill, messages sample"),
+    "users.read":       ("✓ ✓ - - ✓ ✓", "user list, user show, ldap check"),
+    "users.support":    ("✓ ✓ - - - ✓", "user unlock, user reset-password, user recover"),
+    "users.manage":     ("✓ ✓ - - - -", "user create, user invite, user lock, user link, user unlink, user deactivate, "
+                                        "ldap confirm"),
+    "users.erase":      ("2 2 - - - -", "user deactivate --erase"),
+    "rooms.moderate":   ("✓ ✓ - ✓ - -", "report list, report close, media list, media quarantine, media purge"),
+    "rooms.erase":      ("2 2 - 2 - -", "keys shred-room"),
+    "approvals.read":   ("✓ ✓ - ✓ ✓ -", "approval list, approval show"),
+    "approvals.decide": ("✓ ✓ - ✓ - -", "approval approve, approval cancel"),
+    "access.read":      ("✓ ✓ - - ✓ -", "role list, access list"),
+    "roles.assign":     ("✓ ✓ - - - -", "role assign"),
+    "ip_rules.manage":  ("✓ - - - - -", "access change, access confirm"),
+    "audit.read":       ("✓ - - - ✓ -", "audit list, audit show, audit export, audit status"),
+}  # fmt: skip
 
 PLACES = {"office": "127.0.0.1", "home": "127.0.0.9", "abroad": "127.0.0.66"}
 LISTS = [
@@ -38,7 +66,7 @@ FROM = {
     "moderator":     ("open chat commands", "open chat commands", ""),
     "auditor":       ("open chat commands", "open chat commands", ""),
     "support":       ("open chat commands", "open chat commands", ""),
-    "person":        ("open chat",          "open chat",          ""),
+    "user":          ("open chat",          "open chat",          ""),
     "bot":           ("open chat",          "open",               ""),
     "stranger":      ("open",               "open",               ""),
 }  # fmt: skip
@@ -61,12 +89,14 @@ ABOVE = {
 
 def _table():
     """command → role → "✓", "2" or nothing."""
-    lines = (ROOT / "Specs/Explanation/AccessControl.md").read_text().split("### The table")[1].split("###")[0].splitlines()
-    head, _, *rows = ([cell.strip() for cell in line.split("|")[2:-1]] for line in lines if line.startswith("|"))
-    table = {command: dict(zip(head, row[:-1])) for row in rows for command in re.findall("`(.*?)`", row[-1])}
+    table = {
+        command: {role: mark.strip("-") for role, mark in zip(ROLES, marks.split(), strict=True)}
+        for marks, commands in PERMISSIONS.values()
+        for command in commands.split(", ")
+    }
     rules = (ROOT / "Sources/Server/WarblerServer/Access/CommandRule.swift").read_text()
     odd = {_request(command, {})[0] for command in table} ^ set(re.findall(r'"(\S+)": \.init', rules))
-    assert not odd, f"the page has other commands than the server: {odd}"
+    assert not odd, f"PERMISSIONS and the server list different commands: {odd}"
     return table
 
 
@@ -110,7 +140,7 @@ class Company:
     """One of each role, with a chat and a desk; each request goes to the next node."""
 
     def __init__(self, context):
-        limits = {"long_poll_seconds": 1, "connections_per_address": 2 * AT_ONCE}
+        limits = {"long_poll_timeout_seconds": 1, "connections_per_address": 2 * AT_ONCE}
         three = Cluster(context, 3, {"partitions": {"count": 4}, "server": PUBLIC, "limits": limits})
         self.nodes = list(three.nodes.values())
         self.turn = itertools.cycle(self.nodes)
@@ -119,7 +149,7 @@ class Company:
             node = next(self.turn)
             self.chats[role] = Client.register(node.port, role).token
             self.spares[role] = [Client.login(node.port, role).token for _ in PLACES]
-            node.cli("role", "give", role, role)
+            node.cli("role", "assign", role, role)
             if "commands" in FROM[role][0]:
                 self.desks[role] = Desk(context, node, role).log_in()
         anna = Client.register(node.port, "anna")
@@ -193,26 +223,31 @@ def _refused_commands(company):
 
 
 def _nobody_rises(company):
-    changing = [one for one in company.table if re.match("user (?!list|show)|role give", one)]
+    changing = [one for one in company.table if re.match("user (?!list|show)|role assign", one)]
     for role, above in ABOVE.items():
         for other in above.split():
             for command in changing:
-                if company.table[command][role] and (command, other) != ("role give", role):
+                if company.table[command][role] and (command, other) != ("role assign", role):
                     company.denies(role, command, name=other)
             for name in (role, "anna"):
-                company.denies(role, "role give", name=name, role=other)
+                company.denies(role, "role assign", name=name, role=other)
         for command in ("user create --admin", "user invite --admin"):
             company.denies(role, command, name="new")
-        company.denies(role, "role give", role="groups")
-    company.denies("operator", "access explain", who="owner", action="status")
-    company.denies("operator", "access explain", who="operator", action="status", on="anna")
+        company.denies(role, "role assign", role="groups")
+    company.denies("operator", "access explain", user="owner", permission="status")
+    company.denies("operator", "access explain", user="operator", permission="status", target="anna")
 
 
 def _explanations(company):
+    for permission, (_, commands) in PERMISSIONS.items():
+        for command in commands.split(", "):
+            name = permission if "--" in command else command.replace(" ", ".")
+            said = _as_root(next(company.turn), "access.explain", {"user": "owner", "permission": name})
+            assert said["result"]["permission"] == permission, (command, said)
     for role, source, granted in company.cells():
         for action, word in [("chat", "chat"), ("access.own", "commands")]:
-            said = _as_root(next(company.turn), "access.explain", {"who": role, "action": action, "from": source})
-            assert (said["result"]["may"] == "yes") == (word in granted), (source, said)
+            said = _as_root(next(company.turn), "access.explain", {"user": role, "permission": action, "from": source})
+            assert (said["result"]["allowed"] == "yes") == (word in granted), (source, said)
 
 
 def _allowed_commands(company):
@@ -223,7 +258,7 @@ def _allowed_commands(company):
             if "commands" in granted and marks[role]:
                 arguments = company.harmful if marks[role] == "2" else {}
                 status, answer = company.desks[role].ask(*_request(command, arguments), next(company.turn), source=source)
-                assert status == 200 and (marks[role] == "✓" or answer["result"]["state"] == "waits"), (role, command, answer)
+                assert status == 200 and (marks[role] == "✓" or answer["result"]["state"] == "pending"), (role, command, answer)
                 answers.append(answer)
         assert not {"E-ACCESS-DENIED", "E-ADMIN-COMMAND"} & {one.get("code") for one in answers}, (command, answers)
 

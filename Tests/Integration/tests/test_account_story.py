@@ -52,7 +52,7 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
         log_in(anna, PASSWORD)
         web.look(anna, "3-account")
 
-        press(anna, "Set up an authenticator app")
+        press(anna, "Set up authenticator app")
         web.look(anna, "4-authenticator")
         phone = AuthenticatorApp(anna.run("document.querySelector('code').innerText"))
         anna.click("#code")
@@ -61,13 +61,13 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
         log_in(anna, phone.code())
         web.look(anna, "6-recovery-codes")
         written = anna.run("[...document.querySelectorAll('li code')].map(each => each.innerText)")
-        press(anna, "I have written it down")
+        press(anna, "I have saved my codes")
         press(anna, "Add a passkey or security key")
         web.look(anna, "7-passkey")
         anna.click("#name")
         log_in(anna, "The blue one")
         web.look(anna, "8-account")
-        press(anna, "Log out of this page")
+        press(anna, "Sign out of this page")
         web.look(anna, "9-logged-out")
 
         def log_in_app(device, second_step):
@@ -81,7 +81,7 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
             # Else the app's page, if it is late, is taken for the next one.
             anna.wait("Page.frameNavigated", lambda event: event["frame"]["url"].startswith(app.redirect))
             anna.open(ACCOUNT)
-            press(anna, "Log out of this page")
+            press(anna, "Sign out of this page")
             return token
 
         tokens = [
@@ -93,11 +93,11 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
         borrowed = web.window(width=340, dark=True)
         borrowed.open(ACCOUNT)
         log_in(borrowed, "anna", PASSWORD)
-        borrowed.choose("I do not have it with me")
+        borrowed.choose("Use a recovery code")
         borrowed.click("#recovery")
         log_in(borrowed, written[3])
         web.look(borrowed, "11-account")
-        press(borrowed, "Log out everywhere")
+        press(borrowed, "Sign out of all devices")
         web.look(borrowed, "12-logged-out")
         for token in tokens:
             try:
@@ -108,9 +108,9 @@ def test_invited_user_enrols_totp_and_a_passkey_and_recovers_from_a_lost_phone(c
                 raise AssertionError("a device is still logged in")
         for window in (anna, borrowed):
             window.open(ACCOUNT)
-            assert "Log out" not in window.text, window.text
+            assert "Sign out" not in window.text, window.text
         log_in(borrowed, "anna", PASSWORD)
-        borrowed.choose("I do not have it with me")
+        borrowed.choose("Use a recovery code")
         borrowed.click("#recovery")
         log_in(borrowed, written[3])
-        assert "wrong, or was used before" in borrowed.text, borrowed.text
+        assert "incorrect or has already been used" in borrowed.text, borrowed.text

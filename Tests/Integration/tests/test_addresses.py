@@ -40,12 +40,12 @@ def test_ipv4_only_nodes_reconnect_after_their_addresses_change(context):
         c.launch()
         _wait_without_quorum(c)
         seen = cluster.status(a)
-        assert seen["nodes_up"] == "2 of 3" and seen["survives_more_failures"] == 0, seen
+        assert seen["nodes_up"] == "2 of 3" and seen["failure_tolerance"] == 0, seen
         assert a.cli("cluster", "can-stop", "b", check=False).returncode == 1
         c.cli("cluster", "address", place)
         c.wait_ready()
         seen = cluster.wait_until(
-            lambda seen: seen["survives_more_failures"] == 1
+            lambda seen: seen["failure_tolerance"] == 1
             and seen["nodes"][2]["address"].startswith(f"{place}:"), a
         )  # fmt: skip
 
@@ -67,7 +67,7 @@ def test_ipv4_only_nodes_reconnect_after_their_addresses_change(context):
         for node in (a, b, c):
             node.wait_ready()
         cluster.wait_until(
-            lambda seen: seen["survives_more_failures"] == 1
+            lambda seen: seen["failure_tolerance"] == 1
             and [one["address"].partition(":")[0] for one in seen["nodes"]] == places, a
         )  # fmt: skip
         # It is written down: nobody has to say it again.

@@ -81,7 +81,7 @@ def _kill_restores(context, key, load, chance):
         if (new.data / "restoring").exists():
             halves += 1
             new.launch()
-            assert new.wait_exit() == 78 and "E-RESTORE-CUTOFF" in new.log_tail(3), new.log_tail()
+            assert new.wait_exit() == 78 and "E-RESTORE-INTERRUPTED" in new.log_tail(3), new.log_tail()
         elif (new.data / "log").exists():
             new.start()
             load.check(new.port)
@@ -101,7 +101,7 @@ def _kill_restores(context, key, load, chance):
 def _await_trouble(node, words):
     eventually(
         lambda: _status(node)["targets"][0], f"the target reports {words!r}", 30,
-        until=lambda target: words in (target["trouble"] or ""),
+        until=lambda target: words in (target["error"] or ""),
     )  # fmt: skip
 
 
@@ -319,7 +319,7 @@ def test_backup_resumes_at_once_after_all_clocks_were_two_hours_ahead(context):
 
 def _await_alarm(node):
     """`status` looks for itself, and may know before the one who ships."""
-    eventually(lambda: "the backup stands still" in node.log_text(), "the node logs the stalled backup", 30)
+    eventually(lambda: "backup stalled; retrying" in node.log_text(), "the node logs the stalled backup", 30)
 
 
 @pytest.mark.timeout(120)
@@ -345,7 +345,7 @@ def test_every_node_reports_why_a_backup_is_stalled(context):
         _shipped(node)
     # One of three leads nothing, and so nobody ships.
     c.kill()
-    _await_trouble(a, "no node ships")
+    _await_trouble(a, "no node is running the backup")
     b.start()
     _shipped(a)
 
@@ -368,12 +368,12 @@ def _lose_keys(node):
         file.seek(byte)
         file.write(b"oops")
     offline = ["--config", str(node.config)]
-    found = json.loads(node.cli("log", "verify", "--json", *offline, check=False).stdout)["damaged"]
-    words = [row["word"] for row in found]
+    found = json.loads(node.cli("log", "verify", "--json", *offline, check=False).stdout)["corrupt"]
+    words = [row["loss_id"] for row in found]
     assert any(word.startswith("keys:") for word in words), words
     said = node.cli("log", "accept-loss", *offline, check=False).stderr
     assert "Deploy/run --restore" in said, said
-    node.cli("log", "accept-loss", "--yes-lose", *words, *offline)
+    node.cli("log", "accept-loss", "--confirm-loss", *words, *offline)
 
 
 @pytest.mark.timeout(120)
@@ -405,7 +405,7 @@ def test_backup_keeps_and_reports_records_that_the_server_lost(context):
     shutil.copytree(node.data, copy)
     _lose_keys(node)
     node.start()
-    _await_trouble(node, "keys that lie there are lost")
+    _await_trouble(node, "keys that this server has lost")
     _await_alarm(node)
     node.kill()
     comes_back("keys", said)
@@ -419,7 +419,7 @@ def test_backup_keeps_and_reports_records_that_the_server_lost(context):
     node.start()
     for number in range(15):
         anna.send(room, f"again{number}", f"again {number}")
-    _await_trouble(node, "records that lie there")
+    _await_trouble(node, "log entries that this server does not have")
     again = node.cli("backup", "start", str(target), "--recovery-file", str(key), check=False)
     assert not json.loads(node.cli("backup", "status", "--json", check=False).stdout)["healthy"], again
     # What people say now is not lost, either.

@@ -44,7 +44,7 @@ def _shipped(node):
     """Waits until the backup is healthy and complete, and returns the status of its first target."""
     return eventually(
         lambda: _status(node), "the backup is complete",
-        until=lambda seen: seen["healthy"] and not seen["targets"][0]["records_waiting"],
+        until=lambda seen: seen["healthy"] and not seen["targets"][0]["pending_entries"],
     )["targets"][0]  # fmt: skip
 
 
@@ -130,7 +130,7 @@ def test_continuous_backup_restores_to_any_point_in_time(context):
     assert told(anna.twin(last.port), room) == said
     last.stop()
     early = restore(context.node("early", settings=FEW), key, moment="2020-01-01 00:00")
-    assert early.returncode == 64 and "E-RESTORE-MOMENT" in early.stderr, early.stderr
+    assert early.returncode == 64 and "E-RESTORE-TIME" in early.stderr, early.stderr
 
 
 def _branch(context, node, anna, room, key, target, old):
@@ -148,7 +148,7 @@ def _branch(context, node, anna, room, key, target, old):
         one.wait_ready()
     with anna.twin(old.running()[0].port) as client:
         client.send(room, "old", "nobody told us")
-    eventually(lambda: _status(old.running()[0])["targets"][0]["trouble"], "the old cluster reports an error", 30)
+    eventually(lambda: _status(old.running()[0])["targets"][0]["error"], "the old cluster reports an error", 30)
     for one in [node, *old.nodes.values()]:
         one.kill()
     new = context.node("branched", settings=FEW)
@@ -174,7 +174,7 @@ def test_unusable_backup_target_stalls_the_backup_but_not_messaging(context):
     away = target.rename(context.scratch / "away")
     target.mkdir()
     anna.send(room, "t1", "while it is away")
-    eventually(lambda: _status(node)["targets"][0]["trouble"], "the target reports an error", 30)
+    eventually(lambda: _status(node)["targets"][0]["error"], "the target reports an error", 30)
     assert not _status(node)["healthy"]
     target.rmdir()
     away.rename(target)
@@ -242,7 +242,7 @@ def test_erased_data_stays_erased_at_every_restore_point(context):
     back = context.node("back", settings=FEW)
     done = restore(back, key, keys_of=moment)
     assert done.returncode == 0, done.stderr
-    assert json.loads(done.stdout)["result"]["comes_back"] == [doomed], done.stdout
+    assert json.loads(done.stdout)["result"]["restored_keys"] == [doomed], done.stdout
     back.start()
     with anna.twin(back.port) as client:
         assert secret + doomed in json.dumps(page_to_start(client, doomed))
@@ -305,11 +305,10 @@ async def _everything_lost(context):
         new = context.node(name, settings=FEW)
         done = restore(new, key, moment=moment and f"{datetime.fromtimestamp(moment, timezone.utc):%F %T}")
         assert done.returncode == 0, done.stderr
-        text = json.loads(done.stdout)["result"]["moment"]
-        restored = datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc)
+        restored = json.loads(done.stdout)["result"]["timestamp"] // 1000
         new.start()
         client = Client(new.port, user=device, token=token)
-        return new, client, restored.timestamp()
+        return new, client, restored
 
     new, client, until = await asyncio.to_thread(came_back, "last")
     events = check(client, until)
@@ -323,7 +322,7 @@ async def _everything_lost(context):
     again = await asyncio.to_thread(Cluster, context, 1, FEW, None, None, new)
     for name in "ef":
         await asyncio.to_thread(again.add, name)
-    await asyncio.to_thread(again.wait_until, lambda seen: seen["survives_more_failures"] == 1)
+    await asyncio.to_thread(again.wait_until, lambda seen: seen["failure_tolerance"] == 1)
     client.send(room, "back", "as if nothing had happened")
     shown = [told(client.twin(node.port), room) for node in again.running()]
     assert len(shown) == 3 and all(one == shown[0] for one in shown)

@@ -182,7 +182,7 @@ def test_bad_input_to_every_route_causes_no_server_error(context):
     # Small buffers: what they hold of accepted requests is no growth to wait for.
     small = {"cache_bytes": 4 << 20, "log_write_buffer_bytes": 2 << 20}
     settings = {
-        "limits": {"long_poll_seconds": 1},
+        "limits": {"long_poll_timeout_seconds": 1},
         "storage": {**small, "state_write_buffer_bytes": 2 << 20},
     }
     all_routes = routes.load()
@@ -255,7 +255,7 @@ def _settle(node, goal):
 
 @pytest.mark.timeout(60)
 def test_slow_half_closed_and_malformed_connections_do_not_affect_other_clients(context):
-    node = context.node(settings={"limits": {"head_seconds": 1, "body_grace_seconds": 1}}).start()
+    node = context.node(settings={"limits": {"header_timeout_seconds": 1, "body_grace_seconds": 1}}).start()
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
     host = f"Host: 127.0.0.1:{node.port}\r\n"

@@ -197,7 +197,7 @@ class Trials:
         if done.returncode != DAMAGED_STATUS:
             assert done.returncode != 0 and path.name in said, f"it is not named\n{said}"
             return
-        lost = write_ahead.lost(json.loads(done.stdout)["damaged"])
+        lost = write_ahead.lost(json.loads(done.stdout)["corrupt"])
         if path in self.writes:
             at_stake = write_ahead.at_stake(self.writes[path], byte)
             assert lost <= at_stake, f"lost beside what was hit: {sorted(lost - at_stake)[:9]}"

@@ -174,16 +174,16 @@ def test_wrong_root_key_is_refused_and_changes_no_data(context):
     node.stop()
     right = node.key.read_text().strip()
     before = hashes(node.data)
-    _expect_refusal(node, "E-KEY-010", lambda: node.write_key(secrets.token_hex(32)))
+    _expect_refusal(node, "E-KEY-MISMATCH", lambda: node.write_key(secrets.token_hex(32)))
     assert hashes(node.data) == before, "the data was touched with a wrong key"
-    _expect_refusal(node, "E-KEY-001", node.key.unlink)
+    _expect_refusal(node, "E-KEY-UNREADABLE", node.key.unlink)
     assert hashes(node.data) == before, "the data was touched without a key"
 
     def readable_by_all():
         node.write_key(right)
         node.key.chmod(0o644)
 
-    _expect_refusal(node, "E-KEY-002", readable_by_all)
+    _expect_refusal(node, "E-KEY-PERMISSIONS", readable_by_all)
     assert hashes(node.data) == before, "the data was touched with a readable key"
     node.key.chmod(0o600)
     node.start()

@@ -29,7 +29,7 @@ def test_leader_kills_lose_no_acknowledged_message(context):
         waits.append(now() - begun)
         assert history.wait_for(history.acknowledged + 40, 30), "the others do not go on"
         node.start()
-        cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+        cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
     finish(cluster, talkers, accounts, room, history)
     waits.sort()
     context.note(
@@ -52,7 +52,7 @@ def test_cluster_recovers_when_all_nodes_are_killed_and_restart_in_any_order(con
     order[0].launch()
     # By itself it leads nothing. It waits, and says what it waits for.
     seen = cluster.wait_until(lambda seen: seen["quorum"] != "yes", order[0])
-    assert seen["survives_more_failures"] == 0, seen
+    assert seen["failure_tolerance"] == 0, seen
     for node in order[1:]:
         node.launch()
     for node in order:
@@ -75,28 +75,28 @@ def test_nodes_join_drain_and_leave_under_load_with_single_use_join_tokens(conte
     node = context.node("d", settings=FEW)
     # Whom no member can call would wait for its copies for ever: the line is not used up by that.
     refused = cluster.join(node, token, host="127.0.0.2")
-    assert refused.returncode == 77 and "can call this machine at 127.0.0.2" in refused.stderr, refused
+    assert refused.returncode == 77 and "cannot connect to this machine at 127.0.0.2" in refused.stderr, refused
     assert cluster.join(node, token).returncode == 0
     assert cluster.join(node, token).returncode == 0
     stranger = context.node("stranger", settings=FEW)
     refused = cluster.join(stranger, token)
     assert refused.returncode != 0 and "E-JOIN-REFUSED" in refused.stderr, refused.stderr
     changed = cluster.join(stranger, token[:80] + token[81:])
-    assert "E-JOIN-LINE" in changed.stderr, changed.stderr
+    assert "E-JOIN-TOKEN" in changed.stderr, changed.stderr
     cluster.nodes["d"] = node.start()
     cluster.wait_until(lambda seen: seen["nodes_up"] == "4 of 4")
 
     # A learner takes the drained one's place, and its leaders go elsewhere.
     drained = cluster.nodes["b"]
-    moved = cluster.nodes["a"].cli("cluster", "transfer", "b", "--json").stdout
-    assert '"leads": 11' in moved and '"of": 11' in moved, moved
+    moved = cluster.nodes["a"].cli("cluster", "transfer-leadership", "b", "--json").stdout
+    assert '"leader_count": 11' in moved and '"partitions": 11' in moved, moved
     # Metrics are a second old.
-    eventually(lambda: drained.metric("warbler_partition_leads") == 11, "b leads all partitions")
+    eventually(lambda: drained.metric("warbler_partition_is_leader") == 11, "b leads all partitions")
     eventually(lambda: drained.metric("warbler_peer_up") == 3, "b is connected to all other nodes")
     assert drained.metric("warbler_peer_sent_bytes_total") > 0
     assert '"drained": true' in cluster.nodes["a"].cli("cluster", "drain", "b", "--json").stdout
     asked = cluster.nodes["c"].cli("cluster", "remove", "2", input="no\n", check=False)
-    assert asked.returncode == 1 and "Remove b (node 2, " in asked.stderr, asked
+    assert asked.returncode == 1 and "Permanently remove node b (ID 2, " in asked.stderr, asked
     cluster.nodes["c"].cli("cluster", "remove", "b", "--yes")
     cluster.wait_until(lambda seen: seen["nodes_up"] == "3 of 3", cluster.nodes["c"])
     drained.wait_clean_exit(60)
@@ -105,7 +105,7 @@ def test_nodes_join_drain_and_leave_under_load_with_single_use_join_tokens(conte
     # With two of three there is no third to lose.
     cluster.nodes["c"].cli("cluster", "can-stop")
     cluster.nodes["d"].kill()
-    cluster.wait_until(lambda seen: seen["survives_more_failures"] == 0, cluster.nodes["a"])
+    cluster.wait_until(lambda seen: seen["failure_tolerance"] == 0, cluster.nodes["a"])
     answer = cluster.nodes["a"].cli("cluster", "can-stop", "c", check=False)
     assert answer.returncode == 1 and "E-CLUSTER-QUORUM" in answer.stderr, answer
     answer = cluster.nodes["a"].cli("cluster", "remove", "c", "--yes", check=False)
@@ -113,7 +113,7 @@ def test_nodes_join_drain_and_leave_under_load_with_single_use_join_tokens(conte
     cluster.nodes["d"].start()
     for talker in talkers:
         talker.end()
-    time_left = cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+    time_left = cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
     assert time_left["quorum"] == "yes"
     check_everywhere(cluster, accounts, room, history)
     context.note(f"{history.acknowledged} acknowledged meanwhile")
@@ -148,12 +148,12 @@ def test_cluster_shares_login_limits_avoids_full_disks_and_reports_differing_set
     full.start()
     number = nodes.index(full)
     seen = cluster.wait_until(
-        lambda seen: seen["survives_more_failures"] == 1
-        and seen["nodes"][number]["leads"] == 0
-        and seen.get("settings_that_differ"),
+        lambda seen: seen["failure_tolerance"] == 1
+        and seen["nodes"][number]["leader_count"] == 0
+        and seen.get("config_differences"),
         other,
     )
-    told = seen["settings_that_differ"]
+    told = seen["config_differences"]
     assert len(told) == 1 and told[0].startswith("limits.devices_per_user is "), seen
     assert "and 77 on " in told[0], seen
     with Client.register(full.port, "bert") as bert:

@@ -106,14 +106,14 @@ async def _conversation(context, network):
     await asyncio.to_thread(node.kill)
     await _goes_on(history)
     await asyncio.to_thread(node.start)
-    await asyncio.to_thread(cluster.wait_until, lambda seen: seen["survives_more_failures"] == 1)
+    await asyncio.to_thread(cluster.wait_until, lambda seen: seen["failure_tolerance"] == 1)
     await bob.say("bob has seen worse")
 
     node = await asyncio.to_thread(cluster.busiest)
     network.deafen(node)
     await _goes_on(history)
     network.heal()
-    await asyncio.to_thread(cluster.wait_until, lambda seen: seen["survives_more_failures"] == 1)
+    await asyncio.to_thread(cluster.wait_until, lambda seen: seen["failure_tolerance"] == 1)
     await bob.say("bob goes home")
 
     for person in people:

@@ -43,7 +43,7 @@ def _has_all(cluster, node, seconds=60):
 
 
 def _whole(cluster):
-    return cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+    return cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
 
 
 @pytest.mark.timeout(240)
@@ -95,7 +95,7 @@ def test_membership_changes_during_a_partition_lose_no_acknowledged_message(cont
         cluster.nodes["d"] = joining.start()
         member.cli("cluster", "remove", str(number), "--yes")
         cluster.wait_until(
-            lambda seen: seen["survives_more_failures"] == 1 and seen["nodes"][3]["votes"] > 0, member
+            lambda seen: seen["failure_tolerance"] == 1 and seen["nodes"][3]["voter_count"] > 0, member
         )
         _goes_on(history)
         # It took part in nothing of this, and must not count for anything when it is back.
@@ -113,7 +113,7 @@ def test_node_removed_while_offline_cannot_rejoin_with_its_old_data(context):
     _goes_on(history)
     gone = cluster.nodes["c"]
     gone.kill()
-    cluster.wait_until(lambda seen: seen["survives_more_failures"] == 0)
+    cluster.wait_until(lambda seen: seen["failure_tolerance"] == 0)
     cluster.add("d")
     cluster.nodes["a"].cli("cluster", "remove", "c", "--yes")
     _whole(cluster)
@@ -179,7 +179,7 @@ def _out_of_service(node):
     """Why, for each partition that is."""
     with node.connect() as connection:
         said = connection.request("GET", "/readyz").json()
-    return [fault["reason"] for fault in said.get("out_of_service", [])]
+    return [fault["reason"] for fault in said.get("unavailable_partitions", [])]
 
 
 @pytest.mark.ci
@@ -205,7 +205,7 @@ def test_node_with_one_damaged_partition_keeps_running_and_refetches_it(context)
     cluster.wait_until(lambda _: _out_of_service(node), node)
     reasons = _out_of_service(node)
     assert len(reasons) < FEW["partitions"]["count"], reasons
-    assert all("fetches it from the others" in why and "accept-loss" not in why for why in reasons), reasons
+    assert all("is copying the data from other nodes" in why and "accept-loss" not in why for why in reasons), reasons
     for other in first, second:
         other.launch()
     node.wait_ready()
@@ -269,7 +269,7 @@ def test_two_nodes_have_no_quorum_after_growing_from_three_to_five(context):
     room, accounts, talkers = talk(cluster, history)
     for name in "de":
         cluster.add(name)
-    cluster.wait_until(lambda seen: seen["survives_more_failures"] == 2)
+    cluster.wait_until(lambda seen: seen["failure_tolerance"] == 2)
     _goes_on(history)
     nodes = list(cluster.nodes.values())
     for node in nodes:
@@ -285,7 +285,7 @@ def test_two_nodes_have_no_quorum_after_growing_from_three_to_five(context):
         node.launch()
     for node in nodes:
         node.wait_ready()
-    cluster.wait_until(lambda seen: seen["survives_more_failures"] == 2)
+    cluster.wait_until(lambda seen: seen["failure_tolerance"] == 2)
     _goes_on(history)
     finish(cluster, talkers, accounts, room, history)
 

@@ -11,7 +11,7 @@ from harness.push_gateway import PushGateway
 API = "/_matrix/client/v3"
 LARGE = "a" * 60_000
 ACCENTS = "é" * 30_000
-PUSHING = {"push": {"gateways_inside": ["127.0.0.1"]}}
+PUSHING = {"push": {"allowed_private_networks": ["127.0.0.1"]}}
 
 
 @pytest.mark.ci

@@ -61,28 +61,28 @@ def test_support_auditor_and_moderator_administer_remotely_over_tls(context):
         refused(sam, "login", server[0], saying="--ca", status=69)
         refused(sam, "login", server[0], "--ca", str(other.chain), saying="not trusted", status=69)
         # Whoever forges what a name stands for has a certificate for that address.
-        refused(Desk(context, node, "near"), "login", f"localhost:{port}", *server[1:], saying="another name", status=69)
-        refused(sam, "login", f"http://{host}:{node.port}", saying="this machine only", status=64)
+        refused(Desk(context, node, "near"), "login", f"localhost:{port}", *server[1:], saying="does not match the host name", status=69)
+        refused(sam, "login", f"http://{host}:{node.port}", saying="only for loopback", status=64)
 
         said = sam.log_in().cli("user", "unlock", "anna").stderr
-        assert f"At https://{host}:{port} as {sam.user} (support)." in said, said
+        assert f"Using https://{host}:{port} as {sam.user} (support)." in said, said
         anna.sync()
         refused(sam, "user", "unlock", "adam", saying="E-ACCESS-DENIED")
 
         def found(*words):
-            return aud.json("audit", "list", "--who", "sam", "--action", *words)["lines"]
+            return aud.json("audit", "list", "--user", "sam", "--action", *words)["entries"]
 
         aud.log_in()
         lines = eventually(lambda: found("user.unlock"), "both unlocks are logged", until=lambda lines: len(lines) >= 2)
         assert {(line["outcome"], line["subject"], line["role"], line["address"]) for line in lines} == {
-            ("done", anna.user, "support", address),
-            ("refused", adam.user, "support", address),
+            ("succeeded", anna.user, "support", address),
+            ("denied", adam.user, "support", address),
         }, lines
-        lines = eventually(lambda: [one for one in found("login") if one.get("method") == "warbler"], "the login is logged")
+        lines = eventually(lambda: [one for one in found("login") if one.get("method") == "cli"], "the login is logged")
         assert [(line["role"], line["address"]) for line in lines] == [("support", address)], lines
 
         (report,) = mod.log_in().json("report", "list")["reports"]
-        for words in ("user unlock adam", "user lock anna", "role give anna support", "keys rotate",
+        for words in ("user unlock adam", "user lock anna", "role assign anna support", "keys rotate",
                       "access deny 10.0.0.0/8", f"report close {report['id']}"):  # fmt: skip
             refused(aud, *words.split(), saying="E-ACCESS-DENIED")
         mod.cli("report", "close", report["id"])
@@ -91,7 +91,7 @@ def test_support_auditor_and_moderator_administer_remotely_over_tls(context):
         # What takes its time says how far it is.
         node.cli("user", "unlock", "adam")
         said = adam.log_in().cli("log", "verify").stderr
-        assert "partitions_done" in said, said
+        assert "partitions done" in said, said
         assert not [desk.name for desk in (sam, aud, mod, adam) if desk.token in node.log_text()]
         node.stop()
 
@@ -99,7 +99,7 @@ def test_support_auditor_and_moderator_administer_remotely_over_tls(context):
 @pytest.mark.timeout(90)
 def test_phished_device_code_gives_the_attacker_no_access(context):
     guesses = {"failed_login_per_second": 0.001, "failed_login_burst": 5}
-    server = {**PUBLIC, "second_factor_for": "nobody"}
+    server = {**PUBLIC, "mfa_required_for": "none"}
     node = context.node(settings={**SETTINGS, "server": server, "rate_limits": guesses}).start()
     olga, sam = Desk(context, node, "olga").hire("owner"), Desk(context, node, "sam").hire("support")
     # From far away, and from the next desk. She reads no warning.
@@ -108,13 +108,13 @@ def test_phished_device_code_gives_the_attacker_no_access(context):
         link, before = codes["verification_uri_complete"], redeem(node, codes).json()
         assert before["error"] == "authorization_pending", before
         own, browser = sam.prove(link), olga.prove(link)
-        assert (b"another network" in browser.page.body) == bool(source), browser.page.body
+        assert (b"a different network" in browser.page.body) == bool(source), browser.page.body
         (answer,) = codes_on(browser.fill())
         assert own.fill().status == 400, "two have one code"
         assert redeem(node, codes).json() == before
         for guess in range(5):
-            assert redeem(node, codes, answer=f"AAAA-AAA{guess}").json() == before
-        assert redeem(node, codes, answer=answer).status == 503, "guesses have no end"
+            assert redeem(node, codes, confirmation_code=f"AAAA-AAA{guess}").json() == before
+        assert redeem(node, codes, confirmation_code=answer).status == 503, "guesses have no end"
 
     # Nor does a browser that was left logged in, a password alone, or an account without a role.
     link = post(node, "device").json()["verification_uri_complete"]
@@ -125,19 +125,19 @@ def test_phished_device_code_gives_the_attacker_no_access(context):
     assert b'name="recovery"' in browser.fill(user="olga", password=PASSWORD).body
     node.create_account("anna", PASSWORD)
     browser.open(link)
-    assert b"has no role" in browser.fill(user="anna", password=PASSWORD).body
+    assert b"has no administrative role" in browser.fill(user="anna", password=PASSWORD).body
     node.stop()
 
 
 @pytest.mark.timeout(120)
 def test_cli_session_is_not_a_device_and_ends_when_access_is_revoked(context):
-    node = context.node(settings={**SETTINGS, "server": {**PUBLIC, "second_factor_for": "nobody"}}).start()
+    node = context.node(settings={**SETTINGS, "server": {**PUBLIC, "mfa_required_for": "none"}}).start()
     adam = Desk(context, node, "adam").hire("administrator")
     chat = Client.login(node.port, "adam")
     process, address = adam.begin_login()
     with process:
         done = adam.finish(process, f"a slip\n{adam.approve(address).lower()}\n")
-    assert "not what the page answered" in done.stderr, done
+    assert "confirmation code is incorrect" in done.stderr, done
     assert adam.state.stat().st_mode & 0o777 == 0o700 and (adam.state / "login").stat().st_mode & 0o777 == 0o600
     assert [device["device_id"] for device in chat.get("/_matrix/client/v3/devices")["devices"]] == [chat.device]
     assert chat.connection.request("GET", "/_matrix/client/v3/sync", token=adam.token).status == 401
@@ -151,7 +151,7 @@ def test_cli_session_is_not_a_device_and_ends_when_access_is_revoked(context):
         "another login": adam.log_in,
         "everywhere": lambda: chat.post("/_matrix/client/v3/logout/all", {}),
         "lock": lambda: [node.cli("user", verb, "adam") for verb in ("lock", "unlock")],
-        "role": lambda: [node.cli("role", "give", "adam", role) for role in ("person", "administrator")],
+        "role": lambda: [node.cli("role", "assign", "adam", role) for role in ("user", "administrator")],
         "password": lambda: node.cli("user", "reset-password", "adam", input=PASSWORD + "\n"),
         "close": lambda: node.cli("user", "deactivate", "adam", "--yes"),
     }.items():
@@ -164,10 +164,10 @@ def test_cli_session_is_not_a_device_and_ends_when_access_is_revoked(context):
     (adam.home / ".config").mkdir()
     (adam.home / ".config/warbler").symlink_to(node.config_folder)
     refused(adam, "status", saying="warbler login")
-    assert "At " not in adam.cli("status", "--socket", node.socket).stderr
+    assert "Using " not in adam.cli("status", "--socket", node.socket).stderr
     node.stop()
-    refused(adam, "log", "verify", saying="cannot be asked", status=69)
-    refused(adam, "logout", saying="holds there", status=69)
+    refused(adam, "log", "verify", saying="Cannot connect to", status=69)
+    refused(adam, "logout", saying="remains valid", status=69)
     assert [one.name for one in adam.state.iterdir()] == [f"127.0.0.1_{node.port}"]
 
 
@@ -187,18 +187,18 @@ def test_cli_login_works_on_every_node_despite_clock_skew(context):
         for first, last in ((off, a), (b, off)):
             codes = post(first, "device").json()
             answer = olga.approve(codes["verification_uri_complete"], [a.port, b.port, off.port])
-            given = redeem(last, codes, answer=answer).json()
+            given = redeem(last, codes, confirmation_code=answer).json()
             assert given.get("expires_in") == 8 * 3_600, given
-            assert redeem(first, codes, answer=answer).json()["error"] == "invalid_grant"
+            assert redeem(first, codes, confirmation_code=answer).json()["error"] == "invalid_grant"
             assert Browser([first.port]).open(codes["verification_uri_complete"]).status == 400
             token = given["access_token"]
             # A trial is neither over at once there, nor an hour long.
             assert ask(off, token, "access.change", {"edit": "deny", "networks": ["127.0.0.9"]}, "127.0.0.9")[1]["ok"]
             for node in (a, b, off):
-                assert ask(node, token, "access.lists")[1]["result"]["trial_seconds_left"] <= 60
+                assert ask(node, token, "access.list")[1]["result"]["confirm_within_seconds"] <= 60
             assert ask(off, token, "status", source="127.0.0.9")[0] == 403
             a.cli("access", "clear")
-            assert ask(off, token, "access.lists")[1]["result"].keys() == {"lists", "your_address"}
+            assert ask(off, token, "access.list")[1]["result"].keys() == {"rules", "client_address"}
             assert post(first, "revoke", token=token).status == 200
             assert [ask(node, token, "status")[0] for node in (a, b, off)] == [401] * 3
 
@@ -212,7 +212,7 @@ def test_remote_command_keeps_its_connection_through_a_silent_minute(context):
     asked = olga.json("user", "deactivate", "anna", "--erase", "--yes")
     # An erasure waits for it.
     c.kill()
-    body = {"command": "approval.approve", "arguments": {"id": asked["id"], "erases": user}}
+    body = {"command": "approval.approve", "arguments": {"id": asked["id"], "target": user}}
     with a.connect(timeout=40) as connection:
         lines = connection.request("POST", PREFIX + "command", body, token=otto.token).body.splitlines()
     assert b"" in lines and json.loads(lines[-1])["ok"], lines
@@ -244,4 +244,4 @@ def test_cli_login_pages_work_by_keyboard_in_three_languages(context):
                 window.press("Enter")
             web.look(window, f"desk-{language}-answer")
             assert window.run("document.documentElement.lang") == language
-            assert redeem(web.node, codes, answer=window.run("document.querySelector('code').innerText")).status == 200
+            assert redeem(web.node, codes, confirmation_code=window.run("document.querySelector('code').innerText")).status == 200

@@ -166,7 +166,7 @@ def test_to_device_messages_and_one_time_keys_arrive_exactly_once_during_leader_
         node.kill()
         go_on()
         node.start()
-        three.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+        three.wait_until(lambda seen: seen["failure_tolerance"] == 1)
     for busy in (claimer, *talkers.values()):
         busy.end()
     sent = {user: list(range(busy.done)) for user, busy in talkers.items()}

@@ -34,17 +34,17 @@ def _check(node, **settings):
 def test_config_check_diagnoses_ldap_problems(context):
     node = context.node()
     with Directory(context.scratch / "directory", [ADA]) as directory:
-        good = "The directory answers"
+        good = "The LDAP connection test passed"
         plain = f"ldap://127.0.0.1:{directory.port}"
         assert good in _check(node, **directory.settings())
-        assert good in _check(node, **directory.settings(addresses=[plain])), "by StartTLS"
-        assert good in _check(node, **directory.settings(addresses=["ldap://127.0.0.1:1", plain]))
-        both = {"addresses": [plain], "without_tls": True, "ca_file": None}
+        assert good in _check(node, **directory.settings(uris=[plain])), "by StartTLS"
+        assert good in _check(node, **directory.settings(uris=["ldap://127.0.0.1:1", plain]))
+        both = {"uris": [plain], "allow_plaintext": True, "ca_file": None}
         assert good in _check(node, **directory.settings(**both))
         for changes, advice in [
             # Whoever is in between has a certificate, too.
             ({"ca_file": "/etc/ssl/certs/ca-certificates.crt"}, "`ldap.ca_file`"),
-            ({"addresses": [f"ldaps://localhost:{directory.tls_port}"]}, "must be for the host"),
+            ({"uris": [f"ldaps://localhost:{directory.tls_port}"]}, "must match the host"),
             ({"ca_file": "/nowhere"}, "`ldap.ca_file` cannot be read"),
             ({"bind_password": "wrong"}, "`ldap.bind_dn` and its password"),
             ({"base": f"ou=nobody,{PEOPLE}"}, "`ldap.base`"),
@@ -55,7 +55,7 @@ def test_config_check_diagnoses_ldap_problems(context):
             said = _check(node, **directory.settings(**changes))
             assert advice in said and good not in said, (changes, said)
         settings = directory.settings()
-    assert "does not answer" in _check(node, **settings)
+    assert "LDAP server is unreachable" in _check(node, **settings)
     told = subprocess.run(
         [binary("warbler"), "config", "check", str(node.config), "--json"], capture_output=True, text=True
     )
@@ -94,9 +94,9 @@ def _is_locked(client):
 def test_ldap_login_accepts_only_the_directory_password(context):
     people = [ADA, BOB, {"uid": "carl", "password": "c"}, {"uid": "dora", "password": "d"}]
     with Directory(context.scratch / "directory", people) as directory:
-        settings = {"ldap": directory.settings(check_seconds=1), "partitions": {"count": 4}}
+        settings = {"ldap": directory.settings(sync_interval_seconds=1), "partitions": {"count": 4}}
         node = context.node(settings=settings)
-        settings["server"] = {"public_base_url": node.url, "second_factor_for": "nobody"}
+        settings["server"] = {"public_base_url": node.url, "mfa_required_for": "none"}
         node.write_config()
         node.start()
         carl = node.create_account("carl", "a password of his own")
@@ -147,9 +147,9 @@ def test_ldap_login_accepts_only_the_directory_password(context):
         assert _refusal(node.port, "ada", ADA["password"])[0] == 503
         assert Client.login(node.port, "carl", "a password of his own").user == carl
         assert not _is_locked(Client.login(node.port, "carl", "a password of his own"))
-        eventually(lambda: "does not answer" in _status(node), "the status reports the outage", 90)
+        eventually(lambda: "LDAP server is unreachable" in _status(node), "the status reports the outage", 90)
         directory.start()
-        eventually(lambda: _status(node) == "all is well", "the status is healthy", 90)
+        eventually(lambda: _status(node) == "ok", "the status is healthy", 90)
 
 
 @pytest.mark.timeout(240)
@@ -159,7 +159,7 @@ def test_user_removed_from_ldap_is_locked_and_keeps_the_session_when_added_back(
         for number in range(12)
     ]
     with Directory(context.scratch / "directory", people) as directory:
-        settings = {"ldap": directory.settings(check_seconds=1), "partitions": {"count": 4}}
+        settings = {"ldap": directory.settings(sync_interval_seconds=1), "partitions": {"count": 4}}
         cluster = Cluster(context, 3, settings)
         nodes = list(cluster.nodes.values())
         clients = [
@@ -175,11 +175,11 @@ def test_user_removed_from_ldap_is_locked_and_keeps_the_session_when_added_back(
 
         # Somebody moved folders, or changed a right.
         directory.move("staff", False)
-        eventually(lambda: "lacks 8 of 12" in _status(nodes[1]), "the status counts the missing users", 90)
+        eventually(lambda: "8 of 12 users are missing" in _status(nodes[1]), "the status counts the missing users", 90)
         directory.move("heads", False)
-        eventually(lambda: "passes `ldap.filter`" in _status(nodes[1]), "the status names the filter", 90)
+        eventually(lambda: "no LDAP entry matches `ldap.filter`" in _status(nodes[1]), "the status names the filter", 90)
         directory.move("heads", True)
-        eventually(lambda: "lacks 8 of 12" in _status(nodes[1]), "the status counts the missing users", 90)
+        eventually(lambda: "8 of 12 users are missing" in _status(nodes[1]), "the status counts the missing users", 90)
         assert not any(map(_is_locked, clients))
         eventually(lambda: "warbler ldap confirm" in _cluster_status(nodes[2]), "the status asks for confirmation", 90)
 

@@ -112,7 +112,7 @@ def test_writes_are_refused_below_the_disk_reserve_and_resume_above_it(context):
             page_to_start(anna, room)
             # The reserve is for who makes room, and for their lines.
             node.cli("media", "purge", upload)
-            line(node, "media.purge", outcome="done", files_removed="1")
+            line(node, "media.purge", outcome="succeeded", files_removed="1")
             assert [one["outcome"] for one in lines(node, "user.create")] == ["failed"]
             _make_room(more)
             eventually(lambda: redacts(told[0]), "redactions pass again", 30)

@@ -35,7 +35,7 @@ def _tries_that_say_nothing(context, node, words):
         assert drill.poll() is None
     os.killpg(drill.pid, signal.SIGINT)
     assert drill.wait(30) == 76, drill.stderr.read()
-    assert _status(node)["targets"][0]["trouble"] is None, _status(node)
+    assert _status(node)["targets"][0]["error"] is None, _status(node)
 
 
 @pytest.mark.ci
@@ -50,10 +50,10 @@ def test_weekly_restore_drill_detects_a_damaged_backup_and_alerts(context):
     key, target = context.scratch / "recovery", context.scratch / "target"
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
     _shipped(node)
-    seen = _await_drill(node, "good")
-    assert seen["healthy"] and seen["drills"][0]["recovery_key_tried"] == "never", seen
-    assert node.metric("warbler_backup_drill_good") == 1
-    assert node.metric("warbler_backup_goes_on") == 1
+    seen = _await_drill(node, "passed")
+    assert seen["healthy"] and seen["drills"][0]["recovery_key_tested_at"] is None, seen
+    assert node.metric("warbler_backup_drill_success") == 1
+    assert node.metric("warbler_backup_healthy") == 1
     node.stop()
 
     # Eight days later, something has changed at the target that nobody has looked at since.
@@ -63,15 +63,15 @@ def test_weekly_restore_drill_detects_a_damaged_backup_and_alerts(context):
     node.wrapper = clock.ahead(context, 8 * 24 * 3600)
     node.start()
     seen = _await_drill(node, "failed")
-    assert damaged.name in seen["targets"][0]["trouble"], seen
+    assert damaged.name in seen["targets"][0]["error"], seen
     assert node.cli("backup", "status", check=False).returncode == 2
-    assert node.metric("warbler_backup_drill_good") == 0
+    assert node.metric("warbler_backup_drill_success") == 0
     assert "E-BACKUP-DRILL" in node.log_text()
-    page = node.cli("backup", "page").stdout
-    assert "NOT AS IT SHOULD BE" in page and damaged.name in page, page
+    page = node.cli("backup", "report").stdout
+    assert "FAILED. The automatic drill found an error" in page and damaged.name in page, page
     damaged.write_bytes(good)
-    assert json.loads(node.cli("backup", "drill", "--json").stdout)["messages_opened"] > 60
-    assert _await_drill(node, "good")["healthy"]
+    assert json.loads(node.cli("backup", "drill", "--json").stdout)["messages_decrypted"] > 60
+    assert _await_drill(node, "passed")["healthy"]
     node.stop()
 
     node.wrapper = []
@@ -79,16 +79,16 @@ def test_weekly_restore_drill_detects_a_damaged_backup_and_alerts(context):
     # As on the worst day, and nothing stays of it.
     place = context.scratch / "room"
     place.mkdir()
-    words = ["backup", "drill", "--recovery-file", str(key), "--in", str(place), "--json"]
+    words = ["backup", "drill", "--recovery-file", str(key), "--work-dir", str(place), "--json"]
     done = json.loads(node.cli(*words, timeout=120).stdout)
-    assert done["messages_opened"] > 60 and not list(place.iterdir()), done
-    assert _status(node)["drills"][0]["recovery_key_tried"] != "never"
+    assert done["messages_decrypted"] > 60 and not list(place.iterdir()), done
+    assert _status(node)["drills"][0]["recovery_key_tested_at"] is not None
     _tries_that_say_nothing(context, node, words)
     page = context.scratch / "page"
-    page.write_text(node.cli("backup", "page").stdout)
-    context.note(page.read_text())
-    check = [binary("warbler"), "backup", "page", "--recovery-file", str(key), "--check", str(page)]
+    page.write_text(node.cli("backup", "report").stdout)
+    context.note(next(line for line in page.read_text().splitlines() if line.startswith("Result:")))
+    check = [binary("warbler"), "backup", "report", "--recovery-file", str(key), "--check", str(page)]
     assert subprocess.run(check, capture_output=True).returncode == 0
-    page.write_text(page.read_text().replace("YES", "Yes"))
+    page.write_text(page.read_text().replace("PASSED", "Passed"))
     assert subprocess.run(check, capture_output=True).returncode == 2
     node.stop()

@@ -8,7 +8,6 @@ import json
 import shutil
 import time
 from dataclasses import dataclass
-from datetime import datetime, timezone
 from itertools import count
 
 import pytest
@@ -133,10 +132,10 @@ def _partitions(node):
 
 def partition_of(node, act):
     """The partition that records what is done: no other grows as much."""
-    before = {one["partition"]: one["last"] for one in _partitions(node)}
+    before = {one["partition"]: one["last_index"] for one in _partitions(node)}
     for number in range(30):
         act(number)
-    return max(_partitions(node), key=lambda one: one["last"] - before[one["partition"]])["partition"]
+    return max(_partitions(node), key=lambda one: one["last_index"] - before[one["partition"]])["partition"]
 
 
 def leader(cluster, partition):
@@ -174,7 +173,7 @@ async def _leaders_die(context):
         phones.append(phone)
         await talk.wait_for_more()
         await asyncio.to_thread(node.start)
-        await asyncio.to_thread(three.wait_until, lambda seen: seen["survives_more_failures"] == 1)
+        await asyncio.to_thread(three.wait_until, lambda seen: seen["failure_tolerance"] == 1)
     await talk.end()
     everybody = [*people, *phones]
     await until("all know the phones", lambda: all(one.knows(phone) for one in people for phone in phones), *everybody)
@@ -193,7 +192,7 @@ async def _leaders_die(context):
 
 
 def _shipped_until(node):
-    return _status(node)["targets"][0]["restorable_until"] or ""
+    return _status(node)["targets"][0]["restorable_until"] or 0
 
 
 @pytest.mark.timeout(240)
@@ -214,8 +213,8 @@ async def _everything_lost(context):
     await until("all have the pictures", lambda: all(one.files.keys() == pictures.keys() for one in people), *people)
     talk = Talk(people, room)
     await talk.wait_for_more()
-    begun = f"{datetime.now(timezone.utc):%FT%TZ}"
-    await asyncio.to_thread(eventually, lambda: _shipped_until(three.nodes["a"]) > begun, "the backup catches up")
+    begun = (int(time.time()) + 1) * 1000
+    await asyncio.to_thread(eventually, lambda: _shipped_until(three.nodes["a"]) >= begun, "the backup catches up")
     await asyncio.to_thread(eventually, lambda: len(_files(target / "media")) == len(pictures), "all images are backed up")
 
     # In the middle of the talk: whoever waits for an answer goes on asking.
@@ -228,8 +227,7 @@ async def _everything_lost(context):
     new = context.node("new", settings=FEW)
     done = await asyncio.to_thread(restore, new, key)
     assert done.returncode == 0, done.stderr
-    text = json.loads(done.stdout)["result"]["moment"]
-    moment = datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc).timestamp()
+    moment = json.loads(done.stdout)["result"]["timestamp"] // 1000
     await asyncio.to_thread(new.start)
     back = time.time()
     for one in people:

@@ -211,7 +211,7 @@ def test_signatures_of_a_device_are_deleted_with_the_device(context):
 
 @pytest.mark.timeout(120)
 def test_claimed_keys_count_against_the_daily_write_quota(context):
-    (mallory,) = people(context, "mallory", settings={"limits": {"megabytes_per_user_per_day": 1}})
+    (mallory,) = people(context, "mallory", settings={"limits": {"written_mebibytes_per_user_per_day": 1}})
     wishes = {mallory.device: "a"}
     for number in range(10):
         login(mallory, str(number)).post(API + "/keys/upload", {"fallback_keys": {"a:f": "x" * 4_000}})
@@ -284,7 +284,7 @@ def test_concurrent_media_transfers_per_user_are_limited(context):
 
 @pytest.mark.timeout(120)
 def test_empty_uploads_count_against_the_media_quota(context):
-    (mallory,) = people(context, "mallory", settings=UPLOADS | {"media": {"bytes_per_user": 1 << 20}})
+    (mallory,) = people(context, "mallory", settings=UPLOADS | {"media": {"max_bytes_per_user": 1 << 20}})
     assert [status(media.upload, mallory, b"") for _ in range(101)] == [200] * 100 + [403]
 
 

@@ -21,10 +21,10 @@ from harness.wire import Connection
 #: Size limits keep their defaults. Only the limits on rates and daily totals are lifted.
 SETTINGS = {
     "server": PUBLIC,
-    "limits": {"megabytes_per_user_per_day": 1_000_000, "stranger_logins_per_user_per_day": 1_000_000},
+    "limits": {"written_mebibytes_per_user_per_day": 1_000_000, "unknown_network_logins_per_user_per_day": 1_000_000},
     "rate_limits": {
         f"{group}_{kind}": 1_000_000
-        for group in ("stranger_login", "typing", "upload", "download")
+        for group in ("unknown_network_login", "typing", "upload", "download")
         for kind in ("per_second", "burst")
     },
 }
@@ -192,8 +192,8 @@ def test_audit_log_truncates_long_arguments_of_a_failed_command(context):
     node.create_account("anna", "horse battery staple")
     for provider in ("a" * 512, "b" * 513, "c" * 100_000):
         assert node.cli("user", "link", "anna", provider, "1", check=False).returncode != 0
-    lines = json.loads(node.cli("audit", "list", "--action", "user.link", "--json").stdout)["lines"]
-    assert sorted(line["with_provider"] for line in lines) == ["a" * 512, "b" * 509 + "...", "c" * 509 + "..."]
+    lines = json.loads(node.cli("audit", "list", "--action", "user.link", "--json").stdout)["entries"]
+    assert sorted(line["arg_provider"] for line in lines) == ["a" * 512, "b" * 509 + "...", "c" * 509 + "..."]
 
 
 _STALL = r"""

@@ -77,7 +77,7 @@ def test_damaged_key_ring_file_loses_no_data_key(context):
         node.start()
         load.repeat_unanswered()
         load.check(node.port)
-        assert "E-KEY-011" in node.log_text() or name != "KEYRING", "the damage is not told"
+        assert "E-KEYRING-CORRUPT" in node.log_text() or name != "KEYRING", "the damage is not told"
     # The cluster's ring likewise: each file alone opens every room.
     for name in ("CLUSTER-KEYRING", "CLUSTER-KEYRING.prev"):
         node.stop()
@@ -201,9 +201,9 @@ def test_old_data_key_is_rotated_automatically(context):
     assert load.history.wait_for(load.history.acknowledged + 60, 30), "the load stands still"
     old, new = said["data_epochs"]
     assert (old["epoch"], old["current"]) == (1, False) and new["current"], said
-    assert old["created"] < new["created"] < said["next_rotation"], said
+    assert old["created_at"] < new["created_at"] < said["next_rotation_at"], said
     text = node.log_text()
-    assert text.count("a new data-key epoch") == 1, "rotated more or less than once"
+    assert text.count("data key rotated") == 1, "rotated more or less than once"
     node.kill()
     load.end()
     node.start()

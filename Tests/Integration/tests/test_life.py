@@ -55,7 +55,7 @@ def test_starting_node_reports_its_progress_and_returns_503_until_ready(context)
     assert ready.status == 503, ready.body
     said = ready.json()
     assert said["ready"] is False and said["reasons"] == ["replaying"], said
-    assert {"entries", "entries_left"} <= said["replay"].keys(), said
+    assert {"entries", "entries_remaining"} <= said["replay"].keys(), said
     assert _ask(node, "/livez").status == 200
     _check_unavailable(_ask(node, "/_matrix/client/versions"), "starting")
     _check_unavailable(
@@ -65,7 +65,7 @@ def test_starting_node_reports_its_progress_and_returns_503_until_ready(context)
     renewal = _ask(node, "/_matrix/client/v3/refresh", "POST", {"refresh_token": "x"})
     assert renewal.status == 503 and b"errcode" not in renewal.body, renewal.body
     assert node.metric("warbler_ready") == 0
-    assert "warbler_replay_entries_left" in node.metrics_text()
+    assert "warbler_replay_entries_remaining" in node.metrics_text()
     assert json.loads(node.cli("status", "--json").stdout)["reasons"] == ["replaying"]
     done = node.cli("user", "list", check=False)
     assert done.returncode == 1 and "E-NODE-REPLAY" in done.stderr, done.stderr
@@ -73,7 +73,7 @@ def test_starting_node_reports_its_progress_and_returns_503_until_ready(context)
     node.wait_ready()
     assert _ask(node, "/_matrix/client/versions").status == 200
     assert node.metric("warbler_ready") == 1
-    assert node.metric("warbler_http_request_seconds_count") > 0, node.metrics_text()
+    assert node.metric("warbler_http_request_duration_seconds_count") > 0, node.metrics_text()
 
     # A stop before it is ready is a clean one too.
     node.stop()
@@ -142,7 +142,7 @@ def test_log_replay_reports_the_remaining_entries_until_ready(context):
         if response.status == 503:
             said = response.json()
             assert said["reasons"] == ["replaying"], said
-            left.append(said["replay"]["entries_left"])
+            left.append(said["replay"]["entries_remaining"])
         else:
             assert response.status == 200, f"{response.status} {response.body[:200]}"
         if not seen or seen[-1] != str(response.status):
@@ -162,14 +162,14 @@ def test_log_replay_reports_the_remaining_entries_until_ready(context):
 def test_stopping_node_finishes_running_requests_and_refuses_new_ones(context):
     # A password hash that takes seconds is a request that is under way for seconds.
     settings = {
-        "passwords": {"memory_bytes": 64 << 20, "passes": 2},
+        "passwords": {"argon2_memory_bytes": 64 << 20, "argon2_passes": 2},
         "server": {"shutdown_grace_seconds": 40},
     }
     node = context.node(settings=settings).start()
     anna = Client.register(node.port, "anna")
     room = anna.create_room()
     node.stop()
-    node.settings["passwords"]["passes"] = 60
+    node.settings["passwords"]["argon2_passes"] = 60
     node.write_config()
     node.start()
     since = anna.sync()["next_batch"]
@@ -186,7 +186,7 @@ def test_stopping_node_finishes_running_requests_and_refuses_new_ones(context):
     for thread in threads:
         thread.start()
     eventually(
-        lambda: node.metric("warbler_sync_waiters") >= 1 and _under_way(node) >= 2,
+        lambda: node.metric("warbler_sync_requests_waiting") >= 1 and _under_way(node) >= 2,
         "both requests are in progress", 20, interval=0,
     )  # fmt: skip
     with node.connect() as old:
@@ -208,7 +208,7 @@ def test_stopping_node_finishes_running_requests_and_refuses_new_ones(context):
     assert outcome.get("sync", {}).get("next_batch"), f"the long poll was cut off: {outcome}"
     status = node.wait_exit(50)
     assert status == 0, f"it ended with status {status}\n{node.log_tail()}"
-    node.settings["passwords"]["passes"] = 2
+    node.settings["passwords"]["argon2_passes"] = 2
     node.write_config()
     node.start()
     assert "@ben:warbler.test" in node.cli("user", "list").stdout, "an answered request is lost"
@@ -216,7 +216,7 @@ def test_stopping_node_finishes_running_requests_and_refuses_new_ones(context):
 
 
 def _under_way(node):
-    return json.loads(node.cli("status", "--json").stdout)["requests_under_way"]
+    return json.loads(node.cli("status", "--json").stdout)["requests_in_flight"]
 
 
 STATUS_SHAPE = {
@@ -224,18 +224,18 @@ STATUS_SHAPE = {
     "reasons": list,
     "version": str,
     "server_name": str,
-    "ready_since": str,
+    "started_at": int,
     "uptime_seconds": int,
     "connections": int,
-    "requests_under_way": int,
+    "requests_in_flight": int,
     "waiting_syncs": int,
     "to_device_messages_dropped": int,
-    "log": {"disk_bytes": int, "entries": int, "syncs": int, "bytes": int},
+    "log": {"disk_bytes": int, "entries_written": int, "fsyncs": int, "written_bytes": int},
     "state": {
         "disk_bytes": int,
         "unflushed_entries": int,
         "unflushed_bytes": int,
-        "last_flush": (str, type(None)),
+        "last_flush_at": (int, type(None)),
     },
     "disk": {
         "free_bytes": int,
@@ -243,21 +243,21 @@ STATUS_SHAPE = {
         "reserve_critical_bytes": int,
         "writes_refused": bool,
     },
-    "uploaded_files": {"bytes": int, "missing": int, "lost": int},
+    "media": {"bytes": int, "missing": int, "lost": int},
     "keys": {
         "data_epoch": int,
-        "created": str,
+        "created_at": int,
         "data_epochs": int,
-        "next_rotation": str,
+        "next_rotation_at": int,
         "wrap_epoch": int,
-        "erasure_waits_for": list,
+        "erasure_pending_nodes": list,
     },
     "security": {
         "mfa_required_for": str,
         "login_page": bool,
         "registration": str,
         "encrypt_new_rooms": str,
-        "directory_without_login": bool,
+        "public_room_directory": bool,
         "public_profiles": bool,
         "token_in_query": bool,
         "trusted_proxies": list,
@@ -266,9 +266,20 @@ STATUS_SHAPE = {
         "warnings": list,
     },
     "partitions": list,
+    "backup": {"healthy": bool, "targets": list},
+    "cluster": {
+        "node": str,
+        "nodes": int,
+        "nodes_up": int,
+        "partitions": int,
+        "partitions_available": int,
+        "partitions_led": int,
+        "failure_tolerance": int,
+    },
 }
 PARTITION_SHAPE = {
-    "partition": str, "leader": bool, "term": int, "last": int, "commit": int, "applied": int,
+    "partition": str, "leader": bool, "term": int,
+    "last_index": int, "commit_index": int, "applied_index": int,
 }  # fmt: skip
 
 
@@ -298,17 +309,17 @@ def test_status_command_reports_the_state_of_the_node(context):
     _check_shape(said, STATUS_SHAPE, "status")
     assert said["ready"] is True and said["reasons"] == [], said
     assert said["server_name"] == "warbler.test" and said["connections"] >= 2, said
-    assert said["log"]["entries"] > 5 and said["log"]["syncs"] > 0, said["log"]
+    assert said["log"]["entries_written"] > 5 and said["log"]["fsyncs"] > 0, said["log"]
     assert said["log"]["disk_bytes"] > 4_096 and said["state"]["disk_bytes"] > 4_096, said
     assert said["disk"]["free_bytes"] > 0 and said["keys"]["data_epoch"] == 1, said
     names = [row["partition"] for row in said["partitions"]]
     assert names == ["0", "1", "2", "3", "4", "audit", "keys"], names
     for row in said["partitions"]:
         _check_shape(row, PARTITION_SHAPE, f"partition {row['partition']}")
-        assert row["leader"] and row["applied"] == row["commit"] == row["last"] > 0, row
-    assert sum(row["last"] for row in said["partitions"]) > 10
-    text = node.cli("status").stdout
-    assert "server name" in text and "PARTITION" in text, text
+        assert row["leader"] and row["applied_index"] == row["commit_index"] == row["last_index"] > 0, row
+    assert sum(row["last_index"] for row in said["partitions"]) > 10
+    text = node.cli("status", "--partitions").stdout
+    assert "Server name" in text and "PARTITION" in text, text
     anna.send(room, "end", "wakes the sync")
     waiting.join(10)
     node.stop()

@@ -29,7 +29,7 @@ def request(node, source, path, body=None, **how):
 
 
 def lists(node):
-    return json.loads(node.cli("access", "lists", "--json").stdout)
+    return json.loads(node.cli("access", "list", "--json").stdout)
 
 
 @pytest.mark.ci
@@ -38,7 +38,7 @@ def test_access_list_denies_a_role_with_a_delayed_403_despite_x_forwarded_for(co
     node = context.node(settings=PROXIED).start()
     Client.register(node.port, "anna").close()
     bot = Client.register(node.port, "bot")
-    node.cli("role", "give", "bot", "bot")
+    node.cli("role", "assign", "bot", "bot")
     login = {"type": "m.login.password", "user": "anna", "password": PASSWORD, "refresh_token": True}
     tokens = request(node, AWAY, API + "login", login).json()
     token = tokens["access_token"]
@@ -47,11 +47,11 @@ def test_access_list_denies_a_role_with_a_delayed_403_despite_x_forwarded_for(co
     with ThreadPoolExecutor(16) as pool:
         # A sync that waited before the list was made tells nothing afterwards.
         waiting = pool.submit(request, node, AWAY, sync + "60000", token=token)
-        while not node.metric("warbler_sync_waiters"):
+        while not node.metric("warbler_sync_requests_waiting"):
             assert not waiting.done(), waiting.result().body
         file = context.scratch / "networks"
         file.write_text("".join(f"10.{n >> 8}.{n & 255}.0/24 # branch {n}\n" for n in range(10_000)))
-        node.cli("access", "allow", "127.0.1.0/24", "2001:db8::/32", "--file", str(file), "--role", "person")
+        node.cli("access", "allow", "127.0.1.0/24", "2001:db8::/32", "--file", str(file), "--role", "user")
         node.cli("access", "deny", "10.0.9.9", "--listener", "client")
         node.cli("access", "deny", AWAY, "--listener", "metrics")
         assert request(node, OFFICE, API + "createRoom", {}, token=token).status == 200
@@ -91,10 +91,10 @@ def test_access_list_denies_a_role_with_a_delayed_403_despite_x_forwarded_for(co
         browser = Browser([node.port])
         browser.open(f"{PUBLIC['public_base_url']}{PREFIX}account")
         page = browser.fill(user="anna", password=PASSWORD)
-        assert page.status == 403 and b"<p>This server does not let you in" in page.body, page.body
+        assert page.status == 403 and b"<p>Access is not allowed from this network" in page.body, page.body
         for words in ("deny 10.1.2.3/8", "deny office", "deny", "deny ::1 --role boss", "remove 192.0.2.1"):
             assert node.cli("access", *words.split(), check=False).returncode == 1, words
-        assert len(lists(node)["lists"]) == 10_004
+        assert len(lists(node)["rules"]) == 10_004
         for each in refusals:
             each.result()
     node.stop()
@@ -105,12 +105,12 @@ def test_access_list_that_locks_out_its_author_needs_confirmation(context):
     node = context.node(settings=PROXIED).start()
     olga = Desk(context, node, "olga").hire("owner").log_in()
     # Not to chat from here is no reason not to log in from here.
-    assert not olga.json("access", "deny", "127.0.0.1", "--listener", "client")["on_trial"]
+    assert not olga.json("access", "deny", "127.0.0.1", "--listener", "client")["pending_confirmation"]
     olga.log_in()
     codes = post(node, "device").json()
     answer = olga.approve(codes["verification_uri_complete"])
     move = ["access", "allow", OFFICE, "--role", "owner"]
-    assert "This locks you out" in olga.cli(*move).stdout
+    assert "This change locks you out" in olga.cli(*move).stdout
     refused(olga, "access", "confirm", saying="from this network")
     assert node.cli("access", "confirm", check=False).returncode == 1
     if context.long:
@@ -121,15 +121,15 @@ def test_access_list_that_locks_out_its_author_needs_confirmation(context):
         assert not olga.ask("access.confirm", source=OFFICE)[1]["ok"]
         olga.cli(*move)
     assert olga.ask("access.confirm", source=OFFICE)[1]["ok"]
-    assert {"list": "owner at all", "rule": "allow", "network": f"{OFFICE}/32"} in lists(node)["lists"]
+    assert {"scope": "role=owner listener=any", "rule": "allow", "network": f"{OFFICE}/32"} in lists(node)["rules"]
     assert olga.ask("status", source=AWAY, headers=[f"X-Forwarded-For: {OFFICE}"])[0] == 403
-    assert redeem(node, codes, answer=answer).status == 403
+    assert redeem(node, codes, confirmation_code=answer).status == 403
 
     node.cli("access", "deny", "0.0.0.0/0", "::/0")
     assert ask(node, None, "status", source=OFFICE)[0] == 403
     node.cli("access", "clear")
     node.cli("access", "clear", "--role", "owner")
-    assert olga.json("access", "lists")["your_address"] == "127.0.0.1"
+    assert olga.json("access", "list")["client_address"] == "127.0.0.1"
     node.stop()
 
 

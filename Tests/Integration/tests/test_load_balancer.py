@@ -61,6 +61,6 @@ def test_documented_haproxy_configuration_skips_a_node_that_is_down(context):
             node.kill()
             assert history.wait_for(history.acknowledged + 60, 30), "the others do not go on"
             node.start()
-            cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+            cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
         finish(cluster, talkers, accounts, room, history)
         context.note(f"{history.acknowledged} acknowledged through it")

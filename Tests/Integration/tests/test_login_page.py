@@ -67,20 +67,20 @@ def test_login_page_works_with_a_screen_reader_and_can_be_cancelled(context):
         window = web.window()
         window.open(app.address())
         assert [line for line in window.heard() if line.startswith(("heading", "textbox", "button"))] == [
-            "heading Log in to warbler.test",
-            "textbox User name (focused) (required)",
+            "heading Sign in to warbler.test",
+            "textbox Username (focused) (required)",
             "textbox Password (required)",
-            "button Log in",
-            "button I have no account yet",
+            "button Sign in",
+            "button Create account",
             "button Cancel",
         ]
         with window.arriving():
-            window.choose("I have no account yet")
-        assert "textbox User name (focused) (required)" in window.heard(), window.heard()
+            window.choose("Create account")
+        assert "textbox Username (focused) (required)" in window.heard(), window.heard()
         with window.arriving():
-            window.choose("I have an account already")
+            window.choose("Sign in instead")
         log_in(window, "anna", "wrong")
-        wrong = "The user name or the password is wrong."
+        wrong = "Incorrect username or password."
         assert f"textbox Password {wrong} (focused) (required) (invalid)" in window.heard(), window.heard()
         # Cancel asks for nothing to be filled in.
         window.press("Tab", 3)
@@ -121,7 +121,7 @@ def test_login_page_resists_cross_site_forms_frames_links_and_stolen_logins(cont
         def press(window):
             with window.arriving():
                 window.click("button")
-            assert "too old" in window.text, f"{window.address} {window.text}"
+            assert "page has expired" in window.text, f"{window.address} {window.text}"
 
         for site in (STRANGER, NEIGHBOUR):
             pages[f"{site}/"] = form(anna.address.partition("?")[0], stolen)

@@ -152,10 +152,10 @@ def test_node_with_the_only_copy_of_a_file_cannot_be_removed(context):
     eventually(lambda: _missing(three, b) == [0, 5, 5], "the status counts the missing files")
 
     refused = b.cli("cluster", "remove", "1", "--yes", check=False)
-    assert refused.returncode == 1 and "E-CLUSTER-FILES" in refused.stderr, refused
-    assert "of 5 files" in refused.stderr and "b still lacks 5" in refused.stderr, refused
+    assert refused.returncode == 1 and "E-CLUSTER-MEDIA" in refused.stderr, refused
+    assert "of 5 media files" in refused.stderr and "b is missing 5" in refused.stderr, refused
     refused = b.cli("cluster", "can-stop", "1", check=False)
-    assert refused.returncode == 1 and "E-CLUSTER-FILES" in refused.stderr, refused
+    assert refused.returncode == 1 and "E-CLUSTER-MEDIA" in refused.stderr, refused
     # The others have a, and it has everything.
     b.cli("cluster", "can-stop", "c")
 
@@ -164,7 +164,7 @@ def test_node_with_the_only_copy_of_a_file_cannot_be_removed(context):
     eventually(lambda: _missing(three, b) == [0, 0, 5], "what is missing comes once there is room")
     b.cli("cluster", "can-stop", "1")
     refused = b.cli("cluster", "remove", "1", "--yes", check=False)
-    assert "c still lacks 5" in refused.stderr and "b still" not in refused.stderr, refused
+    assert "c is missing 5" in refused.stderr and "b is missing" not in refused.stderr, refused
     _restart(c, has_space=True)
     eventually(lambda: _missing(three, b) == [0, 0, 0], "what is missing comes once there is room")
     b.cli("cluster", "remove", "1", "--yes")
@@ -188,13 +188,13 @@ def test_forced_node_removal_loses_its_files_and_blocks_nothing(context):
     a.kill()
     three.wait_until(lambda seen: seen["nodes_up"] == "2 of 3", b)
     refused = b.cli("cluster", "remove", "1", "--yes", check=False)
-    assert "E-CLUSTER-FILES" in refused.stderr, refused
+    assert "E-CLUSTER-MEDIA" in refused.stderr, refused
     b.cli("cluster", "remove", "1", "--yes", "--force")
     for node in (b, c):
         _restart(node, has_space=True)
 
     def lost(node):
-        seen = json.loads(node.cli("status", "--json").stdout)["uploaded_files"]
+        seen = json.loads(node.cli("status", "--json").stdout)["media"]
         return (seen["missing"], seen["lost"]) == (0, 1)
 
     eventually(lambda: lost(b) and lost(c), "both nodes report the file as lost")
@@ -225,7 +225,7 @@ def test_backup_reports_pending_media_and_a_drill_detects_lost_media(context):
     a.cli("backup", "start", str(target), "--recovery-file", str(key))
 
     def waiting():
-        return (_status(a)["targets"] or [{}])[0].get("files_waiting")
+        return (_status(a)["targets"] or [{}])[0].get("pending_files")
 
     eventually(lambda: waiting() == 4, "the backup status counts the missing files")
     assert not _files(target / "media")
@@ -233,15 +233,15 @@ def test_backup_reports_pending_media_and_a_drill_detects_lost_media(context):
     eventually(lambda: waiting() == 0, "the backup receives the fetched files")
     assert _files(target / "media") == _files(c.data / "media")
 
-    _await_drill(a, "good")
+    _await_drill(a, "passed")
     lost, changed, *_ = sorted((target / "media").iterdir())
     lost.unlink()
     changed.write_bytes(bytes(changed.stat().st_size))
     a.cli("backup", "drill", check=False)
-    trouble = _await_drill(a, "failed")["targets"][0]["trouble"]
-    assert "2 were missing or damaged" in trouble and "2 of them were shipped again" in trouble
+    trouble = _await_drill(a, "failed")["targets"][0]["error"]
+    assert "missing or corrupt (2 affected, 2 copied to the backup again)" in trouble
     a.cli("backup", "drill")
-    assert _await_drill(a, "good")["healthy"]
+    assert _await_drill(a, "passed")["healthy"]
 
 
 @pytest.mark.timeout(120)
@@ -254,7 +254,7 @@ def test_backup_replaces_a_damaged_file_with_a_copy_from_another_node(context):
     for node in (a, b, c):
         eventually(lambda: len(_files(node.data / "media")) == 3, "files come to all nodes")
     # Whoever leads the control plane ships.
-    a.cli("cluster", "transfer", "1")
+    a.cli("cluster", "transfer-leadership", "1")
     file = next(file for file in (a.data / "media").glob("??/*") if file.is_file())
     good = file.read_bytes()
     file.write_bytes(good[:-9] + bytes([good[-9] ^ 1]) + good[-8:])
@@ -264,12 +264,12 @@ def test_backup_replaces_a_damaged_file_with_a_copy_from_another_node(context):
     for shipped in (target / "media").iterdir():
         assert hashlib.sha256(shipped.read_bytes()).hexdigest() == shipped.name
     assert file.read_bytes() == good, "it was mended here, too"
-    assert "an uploaded file is damaged here" in a.log_text()
+    assert "corrupt media file" in a.log_text()
 
 
 @pytest.mark.timeout(60)
 def test_upload_in_progress_counts_against_the_media_quota(context):
-    node = context.node(settings={**FEW, "media": {"bytes_per_user": 2_000_000}}).start()
+    node = context.node(settings={**FEW, "media": {"max_bytes_per_user": 2_000_000}}).start()
     anna, ben = Client.register(node.port, "anna"), Client.register(node.port, "ben")
     data = content(1_400_000)
     head = (

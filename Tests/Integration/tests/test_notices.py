@@ -34,7 +34,7 @@ def test_kills_between_a_login_and_its_notice_leave_one_notice_room(context):
         # Whatever it had begun, a new room or what to say there, ends here.
         node.kill()
         node.start()
-        three.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+        three.wait_until(lambda seen: seen["failure_tolerance"] == 1)
     Client.login(nodes[0].port, anna.user, device_name="the last").close()
     since, told = None, {}
     while not any("“the last”" in text for texts in told.values() for text in texts):

@@ -36,7 +36,7 @@ from .test_snapshots import FEW, restore
 PASSWORD = "correct horse battery"
 PROGRAM = Path(__file__).resolve().parent.parent / "clients" / "element_x_oauth.py"
 #: The engine notices an expired token only when a long poll returns, which takes 30 s by default.
-SHORT_POLLS = {"long_poll_seconds": 1}
+SHORT_POLLS = {"long_poll_timeout_seconds": 1}
 METADATA = "/_matrix/client/v1/auth_metadata"
 
 
@@ -144,7 +144,7 @@ def test_oauth_login_survives_a_node_kill_and_its_code_works_once(context):
 @pytest.mark.timeout(60)
 def test_bot_logs_in_with_an_app_password_when_mfa_is_required(context):
     port = free_port()
-    server = {"public_base_url": f"http://127.0.0.1:{port}", "second_factor_for": "everybody"}
+    server = {"public_base_url": f"http://127.0.0.1:{port}", "mfa_required_for": "all"}
     node = context.node("node", settings={**FEW, "server": server}, port=port).start()
     Client.register(port, "anna", PASSWORD).close()
     browser = Browser([port])
@@ -196,7 +196,7 @@ def test_oauth_login_works_on_a_node_whose_clock_is_an_hour_off(context):
 def test_element_x_sdk_logs_in_by_oauth_and_refreshes_tokens_across_a_node_kill(context):
     port = free_port()
     # Its tokens end soon: it renews them all the time.
-    server = {"public_base_url": f"http://127.0.0.1:{port}", "access_token_seconds": 5}
+    server = {"public_base_url": f"http://127.0.0.1:{port}", "refreshable_access_token_lifetime_seconds": 5}
     three = Cluster(context, 3, {**FEW, "server": server, "limits": SHORT_POLLS})
     Client.register(three.nodes["a"].port, "anna", PASSWORD).close()
     with Balancer(context, three.nodes.values(), port) as balancer:
@@ -312,7 +312,7 @@ def test_locked_user_is_refused_after_a_delay_and_a_sync_after_its_timeout(conte
 @pytest.mark.timeout(420)
 def test_element_x_sdk_stays_logged_in_after_an_account_lock_and_a_restore(context):
     port = free_port()
-    server = {"public_base_url": f"http://127.0.0.1:{port}", "access_token_seconds": 5}
+    server = {"public_base_url": f"http://127.0.0.1:{port}", "refreshable_access_token_lifetime_seconds": 5}
     settings = {**FEW, "server": server, "limits": SHORT_POLLS}
     three = Cluster(context, 3, settings)
     one = three.nodes["a"]

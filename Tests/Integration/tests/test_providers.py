@@ -25,7 +25,7 @@ PAGES = "/_matrix/client/unstable/warbler"
 def _company(issuer):
     """Settings of a node."""
     client = {"client_id": "warbler", "client_secret": SECRET}
-    return {"open_id_providers": [{"id": "company", "title": "Company", "issuer": issuer, "inside": True, **client}]}
+    return {"oidc_providers": [{"idp_id": "company", "idp_name": "Company", "issuer": issuer, "allow_private_address": True, **client}]}
 
 
 def _visit(browser, provider, name, link="provider/company"):
@@ -75,7 +75,7 @@ def test_oidc_login_logout_and_provider_outage_work_with_lemonldap(context):
         owner.follow("")
         assert _visit(owner, provider, "rtyler", "link=yes").status == 200, owner.page.body
         shown = json.loads(three.nodes["b"].cli("user", "show", "rtyler", "--json").stdout)
-        assert shown["linked"] == ["company rtyler"], shown
+        assert shown["linked_identities"] == ["company rtyler"], shown
         assert b"@rtyler:" in _visit(other, provider, "rtyler").body, other.page.body
 
         # Whoever logs out there is logged out of these pages, and not of their apps.

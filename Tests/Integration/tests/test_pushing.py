@@ -14,7 +14,7 @@ from .test_relations import Roamer
 
 @pytest.mark.timeout(180)
 def test_unread_messages_are_pushed_despite_node_kills(context):
-    settings = {"partitions": {"count": 8}, "push": {"gateways_inside": ["127.0.0.1"]}}
+    settings = {"partitions": {"count": 8}, "push": {"allowed_private_networks": ["127.0.0.1"]}}
     with PushGateway() as gateway:
         cluster = Cluster(context, 3, settings)
         ports = [node.port for node in cluster.nodes.values()]
@@ -50,7 +50,7 @@ def test_unread_messages_are_pushed_despite_node_kills(context):
             said += [speaker.say(room, {"msgtype": "m.text", "body": "x"}) for _ in range(10)]
             gateway.wait_until(everybody_knows)
             victim.start()
-            cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+            cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
         repeated = 0
         for number in range(1, 6):
             events = told(number)
@@ -86,7 +86,7 @@ def test_delayed_push_omits_erased_content(context):
         return status
 
     with PushGateway(answer) as gateway:
-        node = context.node(settings={"push": {"gateways_inside": ["127.0.0.1"], "tells_content": True}}).start()
+        node = context.node(settings={"push": {"allowed_private_networks": ["127.0.0.1"], "include_content": True}}).start()
         anna, ben, cleo = (Client.register(node.port, name) for name in ("anna", "ben", "cleo"))
         room = ben.create_room(preset="public_chat")
         for other in (anna, cleo):
@@ -106,7 +106,7 @@ def test_delayed_push_omits_erased_content(context):
 @pytest.mark.timeout(60)
 def test_unlocked_user_receives_pending_pushes_but_none_from_before_joining(context):
     with PushGateway() as gateway:
-        node = context.node(settings={"push": {"gateways_inside": ["127.0.0.1"]}}).start()
+        node = context.node(settings={"push": {"allowed_private_networks": ["127.0.0.1"]}}).start()
         anna, ben, cleo = (Client.register(node.port, name) for name in ("anna", "ben", "cleo"))
         room = anna.create_room(preset="public_chat")
         anna.send(room, "1", "to nobody")

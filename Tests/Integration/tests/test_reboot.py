@@ -6,15 +6,12 @@ import re
 import select
 import shutil
 import signal
-import subprocess
 from pathlib import Path
 
 import pytest
 
-from harness.node import Missing, binary, free_port
-from harness.prerequisites import needs_root
-
-ROOT = Path(__file__).resolve().parents[3]
+from harness.checkout import Checkout
+from harness.node import free_port
 
 
 @pytest.mark.timeout(60)
@@ -40,38 +37,11 @@ def test_unmounted_data_directory_does_not_start_a_new_server(context):
     node.start()
 
 
-def _checkout(context):
-    """`Deploy/run` of a checkout in which everything is built, for a user who has no login; that user, and their home."""
-    if os.geteuid() != 0:
-        raise needs_root("run programs as another user")
-    checkout, home = context.scratch / "checkout", context.scratch / "home"
-    built = checkout / ".build-server" / "release"
-    for folder in (checkout / "Sources", built, home):
-        folder.mkdir(parents=True)
-    shutil.copytree(ROOT / "Deploy", checkout / "Deploy")
-    (checkout / "Package.swift").touch()
-    for name in ("warblerd", "warbler"):
-        # The user may have no access to the real checkout, so a symbolic link would not do.
-        shutil.copy(binary(name), built / name)
-    user = 65_534
-    for folder in (context.scratch, *context.scratch.rglob("*")):
-        os.chown(folder, user, user)
-
-    def run(*words):
-        return subprocess.run(
-            ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups",
-             "env", "-i", f"HOME={home}", "PATH=/usr/bin:/bin", "SHELL=/bin/sh",
-             str(checkout / "Deploy" / "run"), *words],
-            capture_output=True, text=True, timeout=60, cwd="/",
-        )  # fmt: skip
-
-    return run, user, home
-
-
 @pytest.mark.ci
 @pytest.mark.timeout(90)
 def test_deploy_run_starts_from_cron_without_swift_or_a_login_session(context):
-    run, user, home = _checkout(context)
+    checkout = Checkout(context)
+    run, user, home = checkout.run, checkout.user, checkout.home
     config = home / ".config" / "warbler" / "warbler.yaml"
     try:
         done = run("--listen", f"127.0.0.1:{free_port()}")
@@ -91,7 +61,7 @@ def test_deploy_run_starts_from_cron_without_swift_or_a_login_session(context):
 @pytest.mark.ci
 @pytest.mark.timeout(180)
 def test_deploy_run_manages_all_local_nodes_when_the_first_is_dead(context):
-    run, _, _ = _checkout(context)
+    run = Checkout(context).run
     # These nodes choose their own peer ports, which `free_port` cannot reserve. Simultaneous runs take turns.
     fcntl.flock(context.cleanup.enter_context(open("/tmp/warbler-test-peer-ports.lock", "a")), fcntl.LOCK_EX)
 

@@ -84,11 +84,11 @@ def test_audit_log_records_actions_and_verifies_with_go_tlog_after_erasure_and_e
     words = [binary("warbler"), "user", "lock", "anna", "--socket", node.socket]
     subprocess.run(words, env={"SUDO_UID": "1"}, check=True, capture_output=True)
     root = f"unix:{pwd.getpwuid(behind).pw_name}"
-    lock = line(node, "user.lock", actor=root, role="owner", subject=anna, before="open", after="locked")
+    lock = line(node, "user.lock", actor=root, role="owner", subject=anna, before="active", after="locked")
     came = line(node, "account.register", actor=bert.user)
     node.cli("keys", "rotate")
-    assert [one["outcome"] for one in lines(node, "keys.rotate")] == ["begun", "done"]
-    assert {one["outcome"] for one in lines(node, "audit.list")} == {"begun", "done"}
+    assert [one["outcome"] for one in lines(node, "keys.rotate")] == ["started", "succeeded"]
+    assert {one["outcome"] for one in lines(node, "audit.list")} == {"started", "succeeded"}
     node.cli("user", "lock", "nobody", check=False)
     line(node, "user.lock", outcome="failed", code="M_NOT_FOUND")
     _ask(node, [("report.close", {"name": "a decoy", "id": "the report"})])
@@ -99,10 +99,10 @@ def test_audit_log_records_actions_and_verifies_with_go_tlog_after_erasure_and_e
     node.write_config()
     node.start()
     line(node, "config.change", setting="server.registration", before="open", after="token")
-    assert [one["outcome"] for one in lines(node, "node.start")] == ["begun", "done"] * 2
+    assert [one["outcome"] for one in lines(node, "node.start")] == ["started", "succeeded"] * 2
     first, last = context.scratch / "first", context.scratch / "last"
-    kept = audit(node, "export", first, "--with-names")["lines"]
-    everything = _offline("list", "--export", first, "--count", "10000")["lines"]
+    kept = audit(node, "export", first, "--include-identities")["entries"]
+    everything = _offline("list", "--export", first, "--count", "10000")["entries"]
     assert len(everything) == kept and lock in everything
     for secret in ("her secret words", "a-secret-of", phone.token, bert.token):
         assert secret not in json.dumps(everything)
@@ -117,7 +117,7 @@ def test_audit_log_records_actions_and_verifies_with_go_tlog_after_erasure_and_e
     _lock_and_unlock(node, "bert", 270)
     node.cli("user", "deactivate", "anna", "--erase", "--yes")
     assert shown(lock, "actor", "subject") == [root, ERASED]
-    assert audit(node, "list", "--who", "anna")["lines"] == []
+    assert audit(node, "list", "--user", "anna")["entries"] == []
     assert shown(came, "actor", "address") == [bert.user, "127.0.0.1"]
     for days, actor in ((364, root), (396, ERASED)):
         node.stop()
@@ -125,14 +125,14 @@ def test_audit_log_records_actions_and_verifies_with_go_tlog_after_erasure_and_e
         node.start()
         wanted = [ERASED, ERASED, actor]
         eventually(lambda: shown(came, "actor", "address") + shown(lock, "actor") == wanted, f"{days} days")
-    line(node, "audit.forget")
+    line(node, "audit.expire")
 
-    size = audit(node, "export", last)["lines"]
+    size = audit(node, "export", last)["entries"]
     node.cli("rebuild")
     node.stop()
     assert _offline("show", str(size), "--export", last)["number"] == size
     verdict = _offline("verify", last, "--checkpoint", first / "checkpoint")
-    assert verdict["proven_up_to"] == kept and f"lines {kept + 1} to {size}" in verdict["unproven"], verdict
+    assert verdict["last_verified_entry"] == kept and f"entries {kept + 1} to {size}" in verdict["unverified"], verdict
     assert proven_by_go(context, last, first / "checkpoint") == size > 512
     context.note(f"{size} lines")
 
@@ -204,12 +204,12 @@ def test_syslog_receives_every_audit_entry_despite_an_outage(context, outage_sec
             node.cli("report", "close", "x\n<13>1 - - forged - - - \x1b[2J\u202e", check=False)
             eventually(receiver.numbers, "the first lines")
             if context.long:
-                eventually(lambda: status()["syslog"]["delivered_up_to"] > 1_500, "lines that go no more", 400)
+                eventually(lambda: status()["syslog"]["last_delivered_entry"] > 1_500, "lines that go no more", 400)
             # What it is sent from here on, it never reads.
             receiver.process.send_signal(signal.SIGSTOP)
-            size = status()["lines"]
-            eventually(lambda: status()["lines"] > size + 60, "lines that are lost with it")
-        eventually(lambda: status()["syslog"]["trouble"], "the status reports the syslog error")
+            size = status()["entries"]
+            eventually(lambda: status()["entries"] > size + 60, "lines that are lost with it")
+        eventually(lambda: status()["syslog"]["error"], "the status reports the syslog error")
         time.sleep(context.pick(outage_seconds, 10 * outage_seconds))
     # Another node has to go on.
     for one in cluster.running():
@@ -221,7 +221,7 @@ def test_syslog_receives_every_audit_entry_despite_an_outage(context, outage_sec
     size = line(node, "audit.list")["number"]
     with receiver:
         eventually(lambda: receiver.numbers() >= set(range(1, size + 1)), f"all of {size} lines")
-        eventually(lambda: not status()["syslog"]["trouble"], "the syslog error clears")
+        eventually(lambda: not status()["syslog"]["error"], "the syslog error clears")
         eventually(lambda: any("checkpoint" in one for one in receiver.messages()), "a checkpoint")
     nasty = next(one for one in receiver.messages() if one.get("action") == "report.close")
     assert nasty["subject"] == "x\ufffd<13>1 - - forged - - - \ufffd[2J\ufffd", nasty
@@ -234,6 +234,6 @@ def test_syslog_receiver_with_an_untrusted_certificate_receives_nothing(context)
         other = Certificate(context.scratch, ["localhost"])
         eventually(lambda: is_listening(receiver.port), "rsyslog listens")
         node = context.node(settings={"audit": {**receiver.settings, "syslog_ca_file": str(other.chain)}}).start()
-        trouble = eventually(lambda: audit(node, "status", check=False)["syslog"]["trouble"], "the status reports the syslog error")
+        trouble = eventually(lambda: audit(node, "status", check=False)["syslog"]["error"], "the status reports the syslog error")
         assert "CERTIFICATE_VERIFY_FAILED" in trouble and not receiver.messages(), trouble
         assert node.cli("audit", "status", check=False).returncode == 2

@@ -49,7 +49,7 @@ def test_audit_log_records_failed_guesses_removed_devices_and_an_invited_owner(c
     node.stop()
     node.wrapper = ahead(context, 120)
     node.start()
-    said = line(node, "logout", actor=anna)["device"], line(node, "account.register").get("role_given")
+    said = line(node, "logout", actor=anna)["device"], line(node, "account.register").get("role_assigned")
     assert said == (phone.device, "owner"), said
     line(node, "login", outcome="failed", subject=anna, count="1")
 
@@ -58,10 +58,10 @@ def test_audit_log_records_failed_guesses_removed_devices_and_an_invited_owner(c
 def test_audit_log_omits_unused_remote_arguments_and_records_address_changes(context):
     node = Cluster(context, 3, settings={"server": PUBLIC}).nodes["a"]
     otto = Desk(context, node, "otto").hire("operator").log_in()
-    otto.ask("cluster.address", {"addresses": ["nobody=127.0.0.9"], "words": "x" * 500, "force": True})
-    moved = line(node, "cluster.address", outcome="begun", actor=otto.user)
-    said = {name: text for name, text in moved.items() if name.startswith("with_") or name == "address"}
-    assert said == {"address": "127.0.0.1", "with_addresses": '["nobody=127.0.0.9"]'}, moved
+    otto.ask("cluster.address", {"addresses": ["nobody=127.0.0.9"], "loss_ids": "x" * 500, "force": True})
+    moved = line(node, "cluster.address", outcome="started", actor=otto.user)
+    said = {name: text for name, text in moved.items() if name.startswith("arg_") or name == "address"}
+    assert said == {"address": "127.0.0.1", "arg_addresses": '["nobody=127.0.0.9"]'}, moved
 
 
 @pytest.mark.timeout(120)
@@ -69,4 +69,4 @@ def test_audit_search_with_an_out_of_range_year_is_rejected(context):
     node = context.node(settings={"server": PUBLIC}).start()
     ida = Desk(context, node, "ida").hire("auditor").log_in()
     _, answer = ida.ask("audit.list", {"since": "2000000000-01-01"})
-    assert not answer["ok"] and "takes a moment" in json.dumps(answer), answer
+    assert not answer["ok"] and "Invalid --since" in json.dumps(answer), answer

@@ -16,7 +16,7 @@ from .test_snapshots import FEW, restore
 
 LINE = 3
 #: What a witness calls each. Behind an end that was cut off, the server's next start has put other lines.
-FORGERIES = {"change": "changed", "remove": "left out", "insert": "put in", "cut": "changed"}
+FORGERIES = {"change": "modified", "remove": "removed", "insert": "inserted", "cut": "modified"}
 
 
 def forge(node, forgery, *more):
@@ -32,7 +32,7 @@ def _offline(*words):
 
 def _same_on_all(cluster):
     for node in cluster.running():
-        cluster.wait_until(lambda seen: seen["record"] == "the same on 3 of 3" and seen["next"] == "nothing", node)
+        cluster.wait_until(lambda seen: seen["audit_log"] == "identical on 3 of 3 nodes" and seen["next_step"] == "none", node)
 
 
 @pytest.mark.timeout(600)
@@ -43,28 +43,28 @@ def test_audit_log_forged_on_one_node_is_detected_by_its_peers(context):
         a.create_account(name, PASSWORD)
     truth = lines(c)
     _same_on_all(three)
-    assert not any("E-AUDIT-DIFFERS" in node.log_text() for node in (a, b, c))
+    assert not any("E-AUDIT-DIVERGED" in node.log_text() for node in (a, b, c))
 
     def found(text, by=(a, b, c)):
         c.start()
         for node in by:
-            three.wait_until(lambda seen: seen["record"] == text and "warbler cluster remove c" in seen["next"], node)
-            assert node.metric("warbler_audit_nodes_differing") == 1
+            three.wait_until(lambda seen: seen["audit_log"] == text and "warbler cluster remove c" in seen["next_step"], node)
+            assert node.metric("warbler_audit_divergent_nodes") == 1
 
     every = [(one, one) for one in FORGERIES]
     for in_rows, in_log in context.pick([("change", "remove"), ("insert", "cut")], every):
         forge(c, in_rows, "--rows-only")
-        found(f"what c shows is not what its log says, from line {LINE} on")
+        found(f"the audit log in the state store of c differs from its Raft log, starting at audit entry {LINE}")
         forge(c, in_log)
-        found("c has another record than the others")
+        found("the audit log of c differs from that of the other nodes")
         # Records that are missing at its end come back from the others.
         forge(c, "truncate")
-        found("c started with the end of its record cut off", by=(a, b))
+        found("c started with a truncated audit log", by=(a, b))
         c.stop()
         c.start()
         _same_on_all(three)
         assert lines(c)[: len(truth)] == truth
-    assert all("E-AUDIT-DIFFERS" in node.log_text() for node in (a, b))
+    assert all("E-AUDIT-DIVERGED" in node.log_text() for node in (a, b))
 
     # On all disks alike, only a checkpoint from before gives it away.
     before, after = context.scratch / "before", context.scratch / "after"
@@ -100,8 +100,8 @@ def test_fully_forged_audit_log_is_detected_by_a_checkpoint_a_witness_or_a_backu
         assert _offline("audit", "verify", export, "--checkpoint", honest / "checkpoint").returncode == 2
         done = _offline("audit", "verify", export, "--witness", witness)
         assert done.returncode == 2, done
-        assert any(f"line {LINE} was {word}" in one for one in json.loads(done.stdout)["problems"]), done
-        assert "E-AUDIT-BENT" in auditor.cli("audit", "status").stderr, "the witness says nothing"
+        assert any(f"entry {LINE} was {word}" in one for one in json.loads(done.stdout)["problems"]), done
+        assert "E-AUDIT-INCONSISTENT" in auditor.cli("audit", "status").stderr, "the witness says nothing"
         node.stop()
         shutil.rmtree(node.data)
         shutil.copytree(disk, node.data)
@@ -121,9 +121,9 @@ def test_fully_forged_audit_log_is_detected_by_a_checkpoint_a_witness_or_a_backu
     _shipped(node)
     node.stop()
     done = _offline("backup", "verify", "--recovery-file", key)
-    assert done.returncode == 2 and "not the one that the server signed" in done.stderr, done
+    assert done.returncode == 2 and "does not match its last signed checkpoint" in done.stderr, done
     new = context.node("new", settings=FEW)
     done = restore(new, key)
-    assert done.returncode == 0 and "not the one that the server signed" in done.stderr, done
+    assert done.returncode == 0 and "does not match its last signed checkpoint" in done.stderr, done
     new.start().cli("audit", "export", str(context.scratch / "restored"))
     assert _offline("audit", "verify", context.scratch / "restored", "--witness", witness).returncode == 0

@@ -19,7 +19,7 @@ BASE = "https://chat.example.org"
 
 def lines(node, action=None):
     only = ["--action", action] if action else []
-    return json.loads(node.cli("audit", "list", "--count", "10000", *only, "--json").stdout)["lines"]
+    return json.loads(node.cli("audit", "list", "--count", "10000", *only, "--json").stdout)["entries"]
 
 
 def _moment():
@@ -32,7 +32,7 @@ def _moment():
 def _restored(context, name, settings, key, moment):
     node = context.node(name, settings=settings)
     done = restore(node, key, moment=moment)
-    assert done.returncode == 0 and "the record" not in done.stderr, done.stderr
+    assert done.returncode == 0 and "audit log" not in done.stderr, done.stderr
     return node.start()
 
 
@@ -53,7 +53,7 @@ def test_audit_log_keeps_its_newest_entry_across_repeated_restores(context):
         locks += 1
         # The response can precede the audit entry.
         done = eventually(
-            lambda: [one for one in lines(node, "user.lock") if one["outcome"] == "done"],
+            lambda: [one for one in lines(node, "user.lock") if one["outcome"] == "succeeded"],
             "the lock is logged", 30, until=lambda done: len(done) >= locks,
         )  # fmt: skip
         assert len(done) == locks, done
@@ -70,8 +70,8 @@ def test_audit_log_keeps_its_newest_entry_across_repeated_restores(context):
         node.stop()
         node = _restored(context, f"restored{number}", FEW, key, moment)
         assert lines(node)[: len(before)] == before, f"restore {number} has another record"
-        told = [(one["outcome"], one["incarnation"]) for one in lines(node, "cluster.restore") if "incarnation" in one]
-        assert told == [(how, str(n + 2)) for n in range(number) for how in ("begun", "done")], told
+        told = [(one["outcome"], one["timeline"]) for one in lines(node, "cluster.restore") if "timeline" in one]
+        assert told == [(how, str(n + 2)) for n in range(number) for how in ("started", "succeeded")], told
         assert ("cleo" in node.cli("user", "list").stdout) == (moment in (late, None))
         act(f"new{number}")
     assert any("@new2:" in one.get("subject", "") for one in lines(node)), "a history's keys are gone"
@@ -80,8 +80,8 @@ def test_audit_log_keeps_its_newest_entry_across_repeated_restores(context):
 
 @pytest.mark.timeout(120)
 def test_restore_keeps_the_latest_mfa_factors_app_passwords_links_and_locks(context):
-    provider = {"id": "company", "title": "Company", "issuer": "https://127.0.0.1:1", "client_id": "warbler", "client_secret": "none"}
-    settings = {**FEW, "server": {"public_base_url": BASE, "second_factor_for": "everybody"}, "open_id_providers": [provider]}
+    provider = {"idp_id": "company", "idp_name": "Company", "issuer": "https://127.0.0.1:1", "client_id": "warbler", "client_secret": "none"}
+    settings = {**FEW, "server": {"public_base_url": BASE, "mfa_required_for": "all"}, "oidc_providers": [provider]}
     key, target = context.scratch / "recovery", context.scratch / "target"
     node = context.node("old", settings=settings).start()
     node.cli("backup", "start", str(target), "--recovery-file", str(key))
@@ -98,12 +98,12 @@ def test_restore_keeps_the_latest_mfa_factors_app_passwords_links_and_locks(cont
     def opens(node):
         seen = json.loads(node.cli("user", "show", "anna", "--json").stdout)
         is_invited = Browser([node.port]).open(invitation).status == 200
-        return [seen["second_factor"], seen["app_passwords"], seen["linked"], not seen["locked"], is_invited]
+        return [seen["mfa_enabled"], seen["app_passwords"], seen["linked_identities"], not seen["locked"], is_invited]
 
     assert all(opens(node)), opens(node)
     moment = _moment()
     node.cli("user", "unlink", "anna", "company", "4711")
-    node.cli("user", "rescue", "anna")
+    node.cli("user", "recover", "anna")
     node.cli("user", "lock", "anna")
     node.create_account("ben", PASSWORD)
     assert not any(opens(node)), opens(node)

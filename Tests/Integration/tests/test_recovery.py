@@ -3,7 +3,6 @@
 import json
 import shutil
 import time
-from datetime import datetime, timezone
 
 import pytest
 
@@ -32,7 +31,7 @@ def test_last_node_recovers_after_two_of_three_are_lost(context):
     refused = left.cli("cluster", "recover", "--yes", check=False)
     assert refused.returncode == 1, "two of three are enough"
     gone.start()
-    three.wait_until(lambda seen: seen["survives_more_failures"] == 1, left)
+    three.wait_until(lambda seen: seen["failure_tolerance"] == 1, left)
     recorded = lines(left)
     # What is left has not heard the last of it.
     left.kill()
@@ -48,12 +47,11 @@ def test_last_node_recovers_after_two_of_three_are_lost(context):
     three.wait_until(lambda seen: seen["quorum"] != "yes", left)
 
     plan = json.loads(left.cli("cluster", "recover", "--json").stdout)
-    text = plan["complete_until"]
-    until = datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc).timestamp()
+    until = plan["complete_until"] // 1000
     assert len(plan["partitions"]) == 11, plan
     assert left.is_running(), "a dry run changes nothing"
     done = json.loads(left.cli("cluster", "recover", "--yes", "--json", timeout=120).stdout)
-    assert done["complete_until"] >= text, (done, plan)
+    assert done["complete_until"] // 1000 >= until, (done, plan)
     for talker in talkers:
         talker.end()
     with accounts[0].twin(left.port) as client:
@@ -69,14 +67,14 @@ def test_last_node_recovers_after_two_of_three_are_lost(context):
         client.send(again, "after", "in a new room, too")
     assert left.cli("rebuild").returncode == 0
     assert recorded and lines(left)[: len(recorded)] == recorded
-    assert [one["outcome"] for one in lines(left, "cluster.recover") if "moment" in one] == ["begun", "done"]
+    assert [one["outcome"] for one in lines(left, "cluster.recover") if "restore_point" in one] == ["started", "succeeded"]
 
     # A node that was only asleep is no part of this any more, and disturbs nobody.
     asleep.launch()
     one = Cluster(context, 1, FEW, founder=left)
     for name in "ef":
         one.add(name)
-    one.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+    one.wait_until(lambda seen: seen["failure_tolerance"] == 1)
     asleep.kill()
     # Nor does a line of the new cluster start it again in the old one.
     refused = one.join(asleep, one.token("again"))
@@ -93,7 +91,7 @@ def _pair(context):
     room = anna.create_room()
     for number in range(50):
         anna.send(room, f"t{number}", f"word {number}")
-    two.wait_until(lambda seen: {one["behind"] for one in seen["nodes"]} == {0}, first)
+    two.wait_until(lambda seen: {one["lag_entries"] for one in seen["nodes"]} == {0}, first)
     said = told(anna, room)
     first.kill()
     return two, anna, room, said
@@ -117,7 +115,7 @@ def test_two_node_cluster_recovers_after_the_voter_loses_its_disk(context):
     seen = two.wait_until(
         lambda seen: seen["nodes_up"] == "2 of 2" and seen["quorum"] != "yes", second
     )
-    assert "cluster recover" in seen["next"], seen
+    assert "cluster recover" in seen["next_step"], seen
     seen = two.wait_until(lambda seen: True, first)
     assert seen["quorum"].startswith("unknown"), seen
     _go_on(second, anna, room, said)
@@ -144,7 +142,7 @@ def test_two_node_voter_that_lost_its_last_write_refers_to_the_other_node(contex
             break
     assert "E-CLUSTER-VOTER" in first.log_text(), first.log_tail()
     seen = two.wait_until(lambda seen: seen["quorum"] != "yes", second)
-    assert "cluster recover" in seen["next"], seen
+    assert "cluster recover" in seen["next_step"], seen
     _go_on(second, anna, room, said)
 
 
@@ -171,7 +169,7 @@ def test_last_node_recovers_despite_a_damaged_log(context):
     plan = json.loads(node.cli("cluster", "recover", "--json").stdout)
     node.kill()
     agreed = {
-        row["partition"]: row["records"] - row["perhaps_never_answered"] for row in plan["partitions"]
+        row["partition"]: row["entries"] - row["unacknowledged_entries"] for row in plan["partitions"]
     }
 
     def losses(write):
@@ -190,7 +188,7 @@ def test_last_node_recovers_despite_a_damaged_log(context):
         node.launch()
         three.wait_until(lambda seen: seen["nodes_up"] == "1 of 3", node)
         plan = json.loads(node.cli("cluster", "recover", "--json").stdout)
-        lost = sum(row["known_to_be_missing"] for row in plan["partitions"])
+        lost = sum(row["missing_entries"] for row in plan["partitions"])
         at_stake = losses(next(one for one in writes if byte < one.end))
         assert lost > 0 or not at_stake, (name, at_stake, plan)
         node.cli("cluster", "recover", "--yes", timeout=120)
@@ -208,11 +206,11 @@ def test_recovery_merges_both_survivors_after_three_of_five_nodes_are_lost(conte
     five = Cluster(context, 5, FEW)
     history = History()
     names = list(five.nodes)
-    leads = {one["name"]: one["leads"] for one in five.status()["nodes"]}
+    leads = {one["name"]: one["leader_count"] for one in five.status()["nodes"]}
     # Whoever leads nothing can be held back, and nobody else notices.
-    five.nodes["a"].cli("cluster", "transfer", names[1])
+    five.nodes["a"].cli("cluster", "transfer-leadership", names[1])
     behind, ahead = five.nodes["e"], five.nodes["d"]
-    five.wait_until(lambda seen: {one["leads"] for one in seen["nodes"][2:]} == {0})
+    five.wait_until(lambda seen: {one["leader_count"] for one in seen["nodes"][2:]} == {0})
     ports = [five.nodes[name].port for name in "abce"]
     room, accounts, talkers = talk(five, history, roams=False, ports=ports)
     assert history.wait_for(100, 60), f"nobody is answered: {leads}"
@@ -226,7 +224,7 @@ def test_recovery_merges_both_survivors_after_three_of_five_nodes_are_lost(conte
     behind.launch()
     five.wait_until(lambda seen: seen["nodes_up"] == "2 of 5" and seen["quorum"] != "yes", behind)
     plan = json.loads(behind.cli("cluster", "recover", "--json").stdout)
-    assert any(row["from"] != "here" for row in plan["partitions"]), plan
+    assert any(row["source"] != "this node" for row in plan["partitions"]), plan
     behind.cli("cluster", "recover", "--yes", timeout=120)
     for talker in talkers:
         talker.end()

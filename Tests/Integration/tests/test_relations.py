@@ -87,7 +87,7 @@ def test_nodes_agree_on_edits_reactions_and_threads_despite_a_node_kill(context)
     with ben.account.twin(cluster.running()[0].port) as client:
         client.put(path, {})
     victim.start()
-    cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+    cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
 
     for port in ports:
         with carl.account.twin(port) as client:

@@ -113,7 +113,7 @@ def test_sighup_loads_a_valid_certificate_and_keeps_open_connections(context):
         _wait_log(node, words, length)
 
     install(second)
-    hang_up("the certificate was read again")
+    hang_up("TLS certificate reloaded")
     new = Secure(node.port)
     assert new.certificate != old.certificate, "new connections still get the old certificate"
     expected = ssl.PEM_cert_to_DER_cert(second[0].read_text())
@@ -122,17 +122,17 @@ def test_sighup_loads_a_valid_certificate_and_keeps_open_connections(context):
 
     # A key of another certificate, no certificate at all, and no file.
     shutil.copy(first[1], key)
-    hang_up("the new certificate was refused", "E-TLS")
+    hang_up("TLS certificate reload failed", "E-TLS")
     shutil.copy(second[1], key)
     chain.write_text("this is no certificate\n")
-    hang_up("the new certificate was refused", "E-TLS")
+    hang_up("TLS certificate reload failed", "E-TLS")
     chain.unlink()
-    hang_up("the new certificate was refused", "E-TLS")
+    hang_up("TLS certificate reload failed", "E-TLS")
     last = Secure(node.port)
     assert last.certificate == expected, "a refused certificate took the place of the good one"
     assert last.get("/readyz") == 200 and old.get("/readyz") == 200
     install(first)
-    hang_up("the certificate was read again")
+    hang_up("TLS certificate reloaded")
     assert Secure(node.port).certificate == old.certificate
     for connection in (old, new, last):
         connection.close()
@@ -151,10 +151,10 @@ def test_sighup_changes_the_log_level_and_rejects_an_invalid_configuration(conte
 
     good = node.config.read_text()
     node.config.write_text(good.replace('"level": "info"', '"level": "loud"'))
-    before, after = hang_up("the new configuration was refused", "E-CONFIG")
+    before, after = hang_up("configuration reload failed", "E-CONFIG")
     assert "loud" in node.log_text()[before:after], "it does not say what is wrong"
     node.config.write_text(good.replace('"level": "info"', '"level": "notice"'))
-    hang_up("the log's settings were read again", "level=notice")
+    hang_up("logging settings reloaded", "level=notice")
     length = len(node.log_text())
     node.stop()
     assert "stopping" not in node.log_text()[length:], "lines below the new level are written"

@@ -56,9 +56,9 @@ def numbers(answer):
 def test_tokens_refresh_on_every_node_despite_a_node_kill(context):
     three = Cluster(context, 2, FEW)
     # What this one gives out ends soon.
-    three.settings = {**FEW, "server": {"access_token_seconds": 5}}
+    three.settings = {**FEW, "server": {"refreshable_access_token_lifetime_seconds": 5}}
     hasty = three.add("c")
-    three.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+    three.wait_until(lambda seen: seen["failure_tolerance"] == 1)
     ports = [node.port for node in three.nodes.values()]
     ben = Device(Client.register(ports[0], "ben"), ports)
     anna = Client.register(ports[0], "anna")
@@ -84,7 +84,7 @@ def test_tokens_refresh_on_every_node_despite_a_node_kill(context):
         assert phone.renew(first["refresh_token"]), "the one before the last holds for a day"
         assert phone.renew(lost["refresh_token"]), "her notifications may have it"
     dead.start()
-    three.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+    three.wait_until(lambda seen: seen["failure_tolerance"] == 1)
     phone.ports = [dead.port]
     phone.take(phone.renew())
     assert phone.call("GET", "/account/whoami")["device_id"] == "PHONE"

@@ -31,11 +31,11 @@ def test_reports_are_listed_until_closed_and_survive_a_kill(context):
     # The oldest report comes first, but reports in different partitions can have the same millisecond.
     listed = _reports(node)
     whole, one, person = sorted(listed, key=lambda report: report["user_id"] is not None)
-    times = [report["reported"] for report in (whole, one, person)]
-    assert [report["reported"] for report in listed] == times == sorted(times), listed
-    assert (whole["by"], whole["room_id"], whole["event_id"]) == ("@anna:warbler.test", room, None)
+    times = [report["reported_at"] for report in (whole, one, person)]
+    assert [report["reported_at"] for report in listed] == times == sorted(times), listed
+    assert (whole["reported_by"], whole["room_id"], whole["event_id"]) == ("@anna:warbler.test", room, None)
     assert whole["reason"] is None, whole
-    assert (one["by"], one["event_id"], one["sender"]) == (
+    assert (one["reported_by"], one["event_id"], one["sender"]) == (
         "@ben:warbler.test",
         event,
         "@anna:warbler.test",

@@ -39,7 +39,7 @@ def _refused(who, *words, saying):
 def _recorded(node, **wanted):
     """Waits for such a line: the outbox brings it."""
     eventually(
-        lambda: any(wanted.items() <= line.items() for line in _json(node, "audit", "list", "--count", "500")["lines"]),
+        lambda: any(wanted.items() <= line.items() for line in _json(node, "audit", "list", "--count", "500")["entries"]),
         f"the audit log contains {wanted}", 90,
     )  # fmt: skip
 
@@ -66,42 +66,42 @@ def _my_account(node, name, password, recovery=None):
 def test_erasure_needs_approval_by_an_independent_administrator(context):
     node = context.node(settings={**FEW, "server": {**PUBLIC, "notices": True}}).start()
     phone, anna, ben = (Client.register(node.port, name) for name in ("olga", "anna", "ben"))
-    node.cli("role", "give", "olga", "owner")
+    node.cli("role", "assign", "olga", "owner")
     olga = Desk(context, node, "olga").log_in()
     adam = Desk(context, node, "adam").hire("administrator").log_in()
-    _told(phone, "on one of the server's machines: “user.create (")
+    _told(phone, "run locally on a server node: “user.create (")
     # One whose role is from her, and one whose password is.
-    puppet = Desk(context, node, "puppet").hire("person")
-    olga.cli("role", "give", "puppet", "administrator")
+    puppet = Desk(context, node, "puppet").hire("user")
+    olga.cli("role", "assign", "puppet", "administrator")
     victim = Desk(context, node, "victim").hire("administrator")
     victim.password = olga.json("user", "reset-password", "victim", "--generate-password")["password"]
 
     asked, other = (olga.json("user", "deactivate", name, "--erase", "--yes") for name in ("anna", "ben"))
-    assert asked["second_people"] == [adam.user], asked
+    assert asked["approvers"] == [adam.user], asked
     _told(phone, f"approval show {asked['id']}")
     approve = ("approval", "approve", asked["id"], anna.user)
-    _refused(olga, *approve, saying="it takes a second person")
+    _refused(olga, *approve, saying="cannot approve your own request")
     assert olga.json("user", "deactivate", "anna", "--erase", "--yes")["id"] == asked["id"], "twice is once"
     for account in (puppet, victim):
-        _refused(account.log_in(), *approve, saying="no second person")
-    _refused(adam, "approval", "approve", other["id"], anna.user, saying="something else")
+        _refused(account.log_in(), *approve, saying="not an independent approver")
+    _refused(adam, "approval", "approve", other["id"], anna.user, saying="does not match the request")
     adam.cli("approval", "cancel", other["id"])
-    _refused(adam, "approval", "approve", other["id"], ben.user, saying="Nothing waits")
+    _refused(adam, "approval", "approve", other["id"], ben.user, saying="no pending request")
     anna.sync()
     assert adam.json(*approve)["erasure"] == "unrecoverable"
     assert _json(node, "user", "show", "anna")["deactivated"]
-    _recorded(node, action="user.deactivate", outcome="done", actor=olga.user, approver=adam.user)
-    _recorded(node, action="approval.approve", outcome="refused", actor=puppet.user)
+    _recorded(node, action="user.deactivate", outcome="succeeded", actor=olga.user, approver=adam.user)
+    _recorded(node, action="approval.approve", outcome="denied", actor=puppet.user)
     assert olga.json("approval", "list")["approvals"] == []
 
     parting = adam.json("user", "deactivate", "ben", "--erase", "--yes")
-    olga.cli("role", "give", "adam", "support")
-    _refused(olga, "approval", "approve", parting["id"], ben.user, saying="may not any more")
+    olga.cli("role", "assign", "adam", "support")
+    _refused(olga, "approval", "approve", parting["id"], ben.user, saying="no longer has permission")
     ben.sync()
-    _recorded(node, action="role.give", actor=olga.user, subject=adam.user, before="administrator", after="support")
-    why = olga.json("access", "explain", "adam", "user", "unlock", "--on", "olga")
-    assert why["may"] == "no" and "role owner" in why["because"], why
-    assert olga.json("access", "explain", "adam", "people.help", "--on", "ben")["may"] == "yes"
+    _recorded(node, action="role.assign", actor=olga.user, subject=adam.user, before="administrator", after="support")
+    why = olga.json("access", "explain", "adam", "user", "unlock", "--target", "olga")
+    assert why["allowed"] == "no" and "role owner" in why["reason"], why
+    assert olga.json("access", "explain", "adam", "users.support", "--target", "ben")["allowed"] == "yes"
 
 
 @pytest.mark.timeout(180)
@@ -119,7 +119,7 @@ def test_erasure_without_a_second_administrator_waits_a_day(context):
         mona.log_in()
         assert "a secret" in json.dumps(anna.twin().sync())
         if hours < 24:
-            _refused(mona, *approve, saying="wait is not over")
+            _refused(mona, *approve, saying="only after 24 hours")
     mona.cli(*approve)
     assert "a secret" not in json.dumps(anna.twin().sync())
 
@@ -130,13 +130,13 @@ def test_ldap_groups_assign_roles_but_neither_make_an_owner_nor_lock_the_last(co
     with Directory(context.scratch / "directory", people) as directory:
         node = context.node(settings={**FEW, "ldap": directory.settings(roles=["owner=(uid=ada)"])})
         done = subprocess.run([binary("warbler"), "config", "check", str(node.config)], capture_output=True, text=True)
-        assert done.returncode == 78 and "no group makes an owner" in done.stdout + done.stderr, done
-        node.settings["ldap"] = directory.settings(check_seconds=1, roles=["auditor=(uid=eve)", "support=(uid=bob)"])
+        assert done.returncode == 78 and "A group cannot grant the owner role" in done.stdout + done.stderr, done
+        node.settings["ldap"] = directory.settings(sync_interval_seconds=1, roles=["auditor=(uid=eve)", "support=(uid=bob)"])
         node.write_config()
         node.start()
         ada, bob = (Client.login(node.port, one["uid"], one["password"]) for one in (ADA, BOB))
         assert _roles(node) == {"bob": "support"}
-        node.cli("role", "give", "ada", "owner")
+        node.cli("role", "assign", "ada", "owner")
         for name in ("ada", "bob"):
             directory.set_active(name, False)
         eventually(
@@ -144,7 +144,7 @@ def test_ldap_groups_assign_roles_but_neither_make_an_owner_nor_lock_the_last(co
             "bob is locked and has no role", 90,
         )  # fmt: skip
         ada.sync()
-        _recorded(node, action="role.groups", subject=bob.user, before="support", after="person")
+        _recorded(node, action="role.sync", subject=bob.user, before="support", after="user")
 
 
 @pytest.mark.timeout(120)
@@ -152,7 +152,7 @@ def test_password_reset_does_not_allow_erasing_the_account_as_its_user(context):
     node = context.node(settings=SETTINGS).start()
     olga = Desk(context, node, "olga").hire("owner").log_in()
     sam = Desk(context, node, "sam").hire("support").log_in()
-    anna, ben, carl = (Desk(context, node, name).hire("person") for name in ("anna", "ben", "carl"))
+    anna, ben, carl = (Desk(context, node, name).hire("user") for name in ("anna", "ben", "carl"))
     otto = Desk(context, node, "otto").hire("owner")
     for desk, victim in [(sam, anna), (sam, ben), (olga, otto)]:
         victim.password = desk.json("user", "reset-password", victim.name, "--generate-password")["password"]
@@ -164,7 +164,7 @@ def test_password_reset_does_not_allow_erasing_the_account_as_its_user(context):
     asked = otto.log_in().ask("user.deactivate", {"name": "otto", "erase": True})[1]
     gone = [one["user_id"] for one in _json(node, "user", "list")["users"] if one["deactivated"]]
     assert gone == [carl.user], gone
-    assert b"erase it tomorrow" in page.body and asked["result"]["state"] == "waits", (page.body, asked)
+    assert b"cannot be erased yet" in page.body and asked["result"]["state"] == "pending", (page.body, asked)
 
 
 @pytest.mark.timeout(120)
@@ -177,7 +177,7 @@ def test_ldap_group_role_is_neither_duplicated_nor_made_permanent_by_relinking(c
         for one in (puppet, again):
             node.create_account(one.name, PASSWORD)
         bob.password = again.password = BOB["password"]
-        bob.log_in().cli("role", "give", "puppet", "moderator")
+        bob.log_in().cli("role", "assign", "puppet", "moderator")
         _my_account(node, "bob", bob.password, bob.recovery_codes.pop()).send(do="close", sure=bob.user)
         linked = _my_account(node, "again", PASSWORD).send(do="linkDirectory", user="bob", password=bob.password)
         assert linked.status == 200, linked.body
@@ -185,10 +185,10 @@ def test_ldap_group_role_is_neither_duplicated_nor_made_permanent_by_relinking(c
         again.log_in()
         assert _roles(node) == {"again": "administrator", "puppet": "moderator"}
         asked = puppet.log_in().json("keys", "shred-room", room, "--yes")
-        doubled = again.ask("approval.approve", {"id": asked["id"], "erases": room})[1]
-        lasting = again.ask("role.give", {"name": "again", "role": "support"})[1]
-        assert "no second person" in doubled.get("error", ""), (doubled, lasting)
-        assert "outlast" in lasting.get("error", ""), lasting
+        doubled = again.ask("approval.approve", {"id": asked["id"], "target": room})[1]
+        lasting = again.ask("role.assign", {"name": "again", "role": "support"})[1]
+        assert "not an independent approver" in doubled.get("error", ""), (doubled, lasting)
+        assert "cannot replace it with a permanent role" in lasting.get("error", ""), lasting
 
 
 @pytest.mark.timeout(240)
@@ -206,9 +206,9 @@ def test_restore_keeps_later_role_revocations_and_is_audited(context):
     moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
     # Moments are told by the second.
     time.sleep(1.1 - time.time() % 1)
-    for name, role in [("adam", "person"), ("founder", "support"), ("anna", "auditor")]:
-        olga.cli("role", "give", name, role)
-    _recorded(node, action="role.give", after="auditor")
+    for name, role in [("adam", "user"), ("founder", "support"), ("anna", "auditor")]:
+        olga.cli("role", "assign", name, role)
+    _recorded(node, action="role.assign", after="auditor")
     _shipped(node)
     for one in three.running():
         one.kill()
@@ -219,7 +219,7 @@ def test_restore_keeps_later_role_revocations_and_is_audited(context):
     olga.node = adam.node = new.start()
     assert _roles(olga.log_in()) == {"olga": "owner", "stays": "owner", "founder": "support"}
     assert adam.ask("status")[0] == 401
-    assert olga.json("access", "explain", "adam", "status")["may"] == "no"
+    assert olga.json("access", "explain", "adam", "status")["allowed"] == "no"
     assert olga.json("approval", "list")["approvals"] == []
-    _recorded(olga, action="cluster.restore", outcome="done")
-    _recorded(olga, action="role.give", subject=adam.user, after="person")
+    _recorded(olga, action="cluster.restore", outcome="succeeded")
+    _recorded(olga, action="role.assign", subject=adam.user, after="user")

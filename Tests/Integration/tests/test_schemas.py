@@ -84,7 +84,7 @@ def test_responses_conform_to_the_matrix_openapi_schemas(context):
         raise not_installed("The Python package schemathesis")
     document = openapi.whole()
     served_only(document)
-    node = context.node(settings={"limits": {"long_poll_seconds": 1}}).start()
+    node = context.node(settings={"limits": {"long_poll_timeout_seconds": 1}}).start()
     anna = Client.register(node.port, "anna")
     room = anna.create_room(preset="public_chat")
     values = {

@@ -10,7 +10,7 @@ from harness.node import NotReady
 @pytest.mark.timeout(60)
 def test_node_refuses_to_start_with_an_unenforceable_security_setting(context):
     for number, (settings, named) in enumerate([
-        ({"server": {"second_factor_for": "everybody"}}, "server.public_base_url"),
+        ({"server": {"mfa_required_for": "all"}}, "server.public_base_url"),
         ({"audit": {"syslog_host": "127.0.0.1", "syslog_ca_file": "missing.pem"}}, "audit.syslog_ca_file"),
     ]):  # fmt: skip
         node = context.node(f"node{number}", settings=settings)
@@ -26,7 +26,7 @@ def test_node_refuses_to_start_with_an_unenforceable_security_setting(context):
 def test_status_shows_the_effective_mfa_policy_and_warns_without_a_login_page(context):
     node = context.node().start()
     security = node.status()["security"]
-    assert security["mfa_required_for"] == "nobody" and "MFA is not enforced" in security["warnings"][0]
+    assert security["mfa_required_for"] == "none" and "MFA is not enforced" in security["warnings"][0]
     assert "MFA is not enforced" in node.log_text()
     node.stop()
     node.settings = {"server": PUBLIC}

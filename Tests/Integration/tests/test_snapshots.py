@@ -29,7 +29,7 @@ def restore(node, key, place=None, moment=None, keys_of=None):
     if moment:
         words += ["--to", moment]
     if keys_of:
-        words += ["--keys-of", keys_of]
+        words += ["--restore-keys-as-of", keys_of]
     return subprocess.run(
         [binary("warblerd"), "--config", str(node.config), *words],
         capture_output=True, text=True, timeout=120,
@@ -64,15 +64,20 @@ def test_snapshot_restores_a_server_with_its_sessions(context):
     anna.send(room, "late", "too late")
     Client.register(node.port, "carol")
     # Nor in one of that moment which is made now.
-    earlier = _export(node, context.scratch / "earlier", key, "--to", made["moment"])
-    assert earlier["records"] - made["records"] in range(5), (earlier, made)
+    moment = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(made["timestamp"] // 1000))
+    earlier = _export(node, context.scratch / "earlier", key, "--to", moment)
+    assert earlier["entries"] - made["entries"] in range(5), (earlier, made)
     node.stop()
+    # The displayed end of a snapshot is a valid restore point.
+    at_end = restore(context.node("at-end", settings=FEW), key, file, moment)
+    assert at_end.returncode == 0, at_end.stderr
+    assert json.loads(at_end.stdout)["timestamp"] == made["timestamp"]
 
     checked = subprocess.run(
         [binary("warbler"), "snapshot", "check", str(file), "--recovery-file", str(key), "--json"],
         capture_output=True, text=True, check=True,
     )  # fmt: skip
-    assert json.loads(checked.stdout)["records"] == made["records"]
+    assert json.loads(checked.stdout)["entries"] == made["entries"]
 
     new = context.node("new", settings=FEW)
     _check_refusals(context, new, node, file, key)
@@ -102,7 +107,7 @@ def test_snapshot_restores_a_server_with_its_sessions(context):
     assert len(told(anna.twin(new.port), room)) == len(said) + 1
     # It can be written down like any other server.
     file.unlink()
-    assert _export(new, file, key)["records"] > made["records"]
+    assert _export(new, file, key)["entries"] > made["entries"]
 
 
 def _check_refusals(context, new, old, file, key):
@@ -125,7 +130,7 @@ def _check_refusals(context, new, old, file, key):
     # One that was cut off does not start, and the same line again ends it.
     (new.data / "restoring").touch()
     new.launch()
-    assert new.wait_exit() == 78 and "E-RESTORE-CUTOFF" in new.log_tail(3), new.log_tail()
+    assert new.wait_exit() == 78 and "E-RESTORE-INTERRUPTED" in new.log_tail(3), new.log_tail()
     wrong = context.scratch / "wrong"
     lines = key.read_text().splitlines()
     (words,) = (line for line in lines if "-" in line and not line.startswith("#"))
@@ -164,7 +169,7 @@ def test_snapshot_of_a_busy_cluster_restores_to_one_node_that_grows_again(contex
     one = Cluster(context, 1, FEW, founder=new)
     for name in "ef":
         one.add(name)
-    one.wait_until(lambda seen: seen["survives_more_failures"] == 1)
+    one.wait_until(lambda seen: seen["failure_tolerance"] == 1)
     new.kill()
     with accounts[1].twin(one.nodes["e"].port) as client:
         client.send(room, "on three nodes", "and nobody noticed")
@@ -184,7 +189,7 @@ def _cut_off(cluster, node, token, file, key):
     joining.kill()
     joining.wait()
     node.launch()
-    assert node.wait_exit() == 78 and "E-JOIN-CUTOFF" in node.log_tail(3), node.log_tail()
+    assert node.wait_exit() == 78 and "E-JOIN-INTERRUPTED" in node.log_tail(3), node.log_tail()
 
 
 @pytest.mark.timeout(120)
@@ -204,7 +209,7 @@ def test_node_seeded_from_a_snapshot_receives_only_the_missing_data(context):
     assert refused.returncode == 78 and "E-SNAPSHOT-READ" in refused.stderr, refused.stderr
     _cut_off(one, new, token, file, key)
     done = one.join(new, token, "--from", str(file), "--recovery-file", str(key))
-    assert done.returncode == 0 and "records were taken" in done.stderr, done.stderr
+    assert done.returncode == 0 and "log entries from" in done.stderr, done.stderr
     one.nodes["b"] = new.start()
     said = told(anna, room)
     assert len(said) > 2_000 and told(anna.twin(new.port), room) == said
@@ -224,6 +229,6 @@ def test_node_seeded_from_a_snapshot_receives_only_the_missing_data(context):
     again = Cluster(context, 1, FEW, founder=restored.start())
     late = again.make("c")
     done = again.join(late, again.token("c"), "--from", str(file), "--recovery-file", str(key))
-    assert done.returncode == 0 and "before that was restored" in done.stderr, done.stderr
+    assert done.returncode == 0 and "predates a restore" in done.stderr, done.stderr
     late.start()
     assert told(anna.twin(late.port), room) == told(anna.twin(restored.port), room)

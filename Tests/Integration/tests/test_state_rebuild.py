@@ -105,7 +105,7 @@ def test_concurrent_rebuilds_during_key_destruction_find_no_difference(context):
 
 def _audit_log(node):
     words = ("log", "inspect", "audit", "--count", "1000", "--config", str(node.config), "--json")
-    return json.loads(node.cli(*words).stdout)["records"]
+    return json.loads(node.cli(*words).stdout)["entries"]
 
 
 @pytest.mark.timeout(60)
@@ -137,13 +137,13 @@ def test_rebuild_command_reports_the_first_row_that_differs_from_the_log(context
     done = node.cli(*words, "--json", check=False)
     assert done.returncode == 2, f"{done.returncode}\n{done.stdout}{done.stderr}"
     said = json.loads(done.stdout)
-    first = said["first"]
+    first = said["first_difference"]
     assert said["equal"] is False and first == said["differences"][0], said
     tables = {row["table"] for row in said["differences"]}
     assert {"timeline", "eventByID"} <= tables, tables
-    assert first["key"] and first["what"] and first["partition"], first
-    assert f"first: {first['table']} {first['partition']} {first['key']}" in done.stderr, done.stderr
+    assert first["key"] and first["problem"] and first["partition"], first
+    assert f"table {first['table']}, partition {first['partition']}, key {first['key']}" in done.stderr, done.stderr
     # On a terminal or in a pipe, people see it move.
     done = node.cli(*words, check=False)
-    assert done.returncode == 2 and "folding" in done.stderr, done.stderr
+    assert done.returncode == 2 and "replaying" in done.stderr, done.stderr
     anna.close()

@@ -111,7 +111,7 @@ def _coming_from(address):
 @pytest.mark.timeout(120)
 def test_totp_guesses_are_limited_across_addresses_without_blocking_recovery(context):
     allowed = 3
-    ports = _three(context, limits={"stranger_logins_per_user_per_day": allowed})
+    ports = _three(context, limits={"unknown_network_logins_per_user_per_day": allowed})
     owner = _with_password(ports)
     password = _app_password(owner)
     owner.post("account", do="beginAuthenticator")
@@ -138,7 +138,7 @@ def test_totp_guesses_are_limited_across_addresses_without_blocking_recovery(con
 
 @pytest.mark.timeout(180)
 def test_stolen_app_password_is_bound_by_the_write_quota_and_can_be_revoked(context):
-    ports = _three(context, limits={"megabytes_per_user_per_day": 1})
+    ports = _three(context, limits={"written_mebibytes_per_user_per_day": 1})
     owner = _with_password(ports[:1])
     password = _app_password(owner)
     logins = 0
@@ -187,7 +187,7 @@ def test_unattended_browser_allows_no_changes_after_15_minutes_and_no_logins_aft
     Client.register(node.port, "anna", PASSWORD).close()
     browser = _with_password([node.port])
     _later(context, node, 16)
-    assert b"Log out everywhere" in browser.open(ACCOUNT).body
+    assert b"Sign out of all devices" in browser.open(ACCOUNT).body
     for change in ("addAppPassword", "changePassword", "beginAuthenticator", "allowReset", "close"):
         assert b"current-password" in browser.post("account", do=change, name="bot", new=PASSWORD).body, change
     _later(context, node, 12 * 60 - 10)
@@ -202,9 +202,9 @@ def test_administrator_without_mfa_cannot_log_in_by_password_and_is_listed(conte
     node = context.node(settings=SETTINGS).start()
     node.cli("user", "create", "anna", "--admin", "--json", input=PASSWORD + "\n")
     assert _log_in(node.port, "THIEF").status == 403
-    assert "@anna:" in node.cli("user", "list", "--without-second-factor", "--json").stdout
+    assert "@anna:" in node.cli("user", "list", "--without-mfa", "--json").stdout
     _set_up(_with_password([node.port]))
-    assert "@anna:" not in node.cli("user", "list", "--without-second-factor", "--json").stdout
+    assert "@anna:" not in node.cli("user", "list", "--without-mfa", "--json").stdout
 
 
 @pytest.mark.ci
@@ -219,12 +219,12 @@ def test_user_is_notified_of_token_reuse_a_new_factor_and_a_rescue(context):
         browser = _with_password([node.port])
         browser.post("account", do="beginAuthenticator")
         _set_up(browser)
-        node.cli("user", "rescue", "anna")
+        node.cli("user", "recover", "anna")
     # The rescue logged out every device, so the user reads the notices after the next login.
     node.cli("user", "reset-password", "anna", input=PASSWORD + "\n")
     with Client.login(node.port, "anna", PASSWORD) as anna:
         since, told = "", ""
-        while not all(words in told for words in ("an old copy", "app was set up", "took the second factors")):
+        while not all(words in told for words in ("token was reused", "app was added", "created an account recovery link")):
             answer = anna.get(f"/_matrix/client/v3/sync?timeout=3000{since}")
             since = f"&since={answer['next_batch']}"
             told += str(notices(answer))

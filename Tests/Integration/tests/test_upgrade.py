@@ -66,8 +66,8 @@ def test_cluster_keeps_all_data_across_an_upgrade(context):
     assert recorded and lines(nodes[0].start())[: len(recorded)] == recorded
     so_far = history.acknowledged
     assert history.wait_for(so_far + 200, 60), "nobody is answered after the upgrade"
-    cluster.wait_until(lambda seen: seen["survives_more_failures"] == 1)
-    cluster.wait_until(lambda seen: seen["record"] == "the same on 3 of 3")
+    cluster.wait_until(lambda seen: seen["failure_tolerance"] == 1)
+    cluster.wait_until(lambda seen: seen["audit_log"] == "identical on 3 of 3 nodes")
     finish(cluster, talkers, accounts, room, history)
     context.note(f"{so_far} acknowledged before, {history.acknowledged - so_far} after")
 

@@ -20,13 +20,13 @@ struct LineTests {
         let line = AuditLine(
             time: 5,
             action: "user.lock",
-            outcome: "done",
+            outcome: "succeeded",
             details: [AuditDetail("after", "locked")],
             sealed: [part([AuditDetail("subject", "@a:t")], .subject)]
         )
         let golden = """
-            {"version":1,"time":5,"action":"user.lock","outcome":"done","details":{"after":"locked"},\
-            "sealed":{"subject":"AAAAAAAAAAEDAwMDAwMDAwMDAwMDAwMDwjdEf41uDn+O39GWqjNYlIajGDQF\
+            {"version":1,"time":5,"action":"user.lock","outcome":"succeeded","details":{"after":"locked"},\
+            "encrypted":{"subject":"AAAAAAAAAAEDAwMDAwMDAwMDAwMDAwMDwjdEf41uDn+O39GWqjNYlIajGDQF\
             Ytxy80g1QywkvLOtJ+7h2cGVdtos0emoCfdjX5bi4S/lpiFGf/b0Bp9JgithRCUdq1Sx"}}
             """
         #expect(String(decoding: line.encoded, as: UTF8.self) == golden)
@@ -73,12 +73,12 @@ struct LineTests {
             let page = search.run(in: 700) { range in
                 range.map { index in
                     let action = index % 3 == 0 ? "user.lock" : "users"
-                    let line = AuditLine(time: 0, action: action, outcome: "done")
+                    let line = AuditLine(time: 0, action: action, outcome: "succeeded")
                     return ShownLine(line.encoded, at: index) { _ in nil }
                 }
             }
-            found = (page["lines"]?.array ?? []).compactMap { $0["number"]?.integer } + found
-            before = page["more_before"] ?? .null
+            found = (page["entries"]?.array ?? []).compactMap { $0["number"]?.integer } + found
+            before = page["next_before"] ?? .null
         }
         #expect(found == Array(stride(from: 1, through: 700, by: 3)))
     }

@@ -10,7 +10,7 @@ struct LDAPConfigurationTests {
         } catch { return error.errors.map(\.message) }
     }
 
-    private let enough = "base: \"dc=a\", addresses"
+    private let enough = "base: \"dc=a\", uris"
 
     @Test(
         "An address says where, and whether TLS begins at once",
@@ -43,23 +43,23 @@ struct LDAPConfigurationTests {
     @Test("Passwords go in the clear on this machine only")
     func plain() {
         for address in ["ldap://127.0.0.1:389", "ldap://[::1]"] {
-            #expect(complaints("without_tls: true, \(enough): [\"\(address)\"]") == [])
+            #expect(complaints("allow_plaintext: true, \(enough): [\"\(address)\"]") == [])
         }
         for address in [
             "ldap://127.0.0.1.example.org", "ldap://ldap.example.org", "ldaps://127.0.0.1",
         ] {
-            #expect(complaints("without_tls: true, \(enough): [\"\(address)\"]").count == 1)
+            #expect(complaints("allow_plaintext: true, \(enough): [\"\(address)\"]").count == 1)
         }
     }
 
     @Test("Settings that are incomplete or that contradict each other are rejected")
     func together() {
         #expect(complaints("bind_dn: \"cn=a\"").count == 1)
-        #expect(complaints("addresses: [\"ldaps://a\"]").count == 1)
+        #expect(complaints("uris: [\"ldaps://a\"]").count == 1)
         #expect(complaints("bind_dn: \"cn=a\", \(enough): [\"ldaps://a\"]").count == 1)
         #expect(complaints("bind_dn: \"cn=a\", bind_password: b, \(enough): [\"ldaps://a\"]") == [])
         #expect(complaints("filter: \"objectClass=person\"").count == 1)
-        #expect(complaints("name_attribute: \"uid)(uid\"").count == 1)
+        #expect(complaints("username_attribute: \"uid)(uid\"").count == 1)
         let both = "bind_password: b, bind_password_file: /nowhere"
         #expect(complaints("bind_dn: \"cn=a\", \(both), \(enough): [\"ldaps://a\"]").count == 1)
     }

@@ -9,7 +9,7 @@ struct OpenIDProviderTests {
         base: String = "https://chat.example.org",
         environment: [String: String] = [:]
     ) -> (providers: [Configuration.OpenIDProvider], complaints: [String]) {
-        let yaml = "server: {public_base_url: \"\(base)\"}\nopen_id_providers: \(providers)"
+        let yaml = "server: {public_base_url: \"\(base)\"}\noidc_providers: \(providers)"
         do throws(ConfigurationErrors) {
             let configuration = try Configuration.load(
                 yaml: yaml,
@@ -21,7 +21,7 @@ struct OpenIDProviderTests {
     }
 
     private static let whole =
-        "{id: company, issuer: \"https://login.example.org\", client_id: warbler, client_secret: s3}"
+        "{idp_id: company, issuer: \"https://login.example.org\", client_id: warbler, client_secret: s3}"
 
     @Test("A provider is read, also when a variable holds its secret")
     func read() throws {
@@ -32,7 +32,7 @@ struct OpenIDProviderTests {
         #expect(!provider.inside && !provider.logoutEndsChats && provider.newAccounts)
         let bySecret = load(
             "[\(Self.whole.replacingOccurrences(of: ", client_secret: s3", with: ""))]",
-            environment: ["WARBLER_OPEN_ID_PROVIDERS__0__CLIENT_SECRET": "other"]
+            environment: ["WARBLER_OIDC_PROVIDERS__0__CLIENT_SECRET": "other"]
         )
         #expect(bySecret.providers.first?.clientSecret?.revealed == "other")
     }
@@ -40,13 +40,13 @@ struct OpenIDProviderTests {
     @Test(
         "What is wrong with a provider is said with what to do",
         arguments: [
-            ("[{}]", "needs `issuer`"),
-            ("[\(Self.whole), \(Self.whole)]", "have the id `company`"),
+            ("[{}]", "requires `issuer`"),
+            ("[\(Self.whole), \(Self.whole)]", "have the `idp_id` \"company\""),
             (Self.whole, "must be a list"),
-            ("[{id: Company}]", "small letters"),
+            ("[{idp_id: Company}]", "lower-case letters"),
             ("[{issuer: \"http://login.example.org\"}]", "must begin with https://"),
             ("[{issuer: \"http://localhost.evil.example\"}]", "must begin with https://"),
-            ("[{issuer: login.example.org}]", "must be an address such as"),
+            ("[{issuer: login.example.org}]", "must be a URL such as"),
             ("[{isuer: x}]", "did you mean `issuer`?"),
         ]
     )
@@ -58,7 +58,7 @@ struct OpenIDProviderTests {
     @Test("Providers need a login page")
     func page() {
         let (_, complaints) = load("[\(Self.whole)]", base: "http://chat.example.org")
-        #expect(complaints.count == 1 && complaints[0].contains("no login page"))
+        #expect(complaints.count == 1 && complaints[0].contains("requires the login page"))
     }
 
     @Test("The secret of a provider is in no text, and its file must be its owner's")
@@ -83,7 +83,7 @@ struct OpenIDProviderTests {
             configuration.openIDProviders = providers
             #expect(!configuration.text(commented: true).contains("hushhush"))
             #expect(!configuration.shared.values.contains { $0.contains("hushhush") })
-            #expect(configuration.shared["open_id_providers.0.id"] == "\"company\"")
+            #expect(configuration.shared["oidc_providers.0.idp_id"] == "\"company\"")
             configuration.openIDProviders[0].clientSecretFile = nil
             #expect(!configuration.text(commented: true).contains("hushhush"))
         }

@@ -21,11 +21,11 @@ struct SecuritySettingTests {
     @Test(
         "A setting that would have no effect is rejected by name",
         arguments: [
-            ("server: {second_factor_for: everybody}", "public_base_url"),
-            ("server: {second_factor_for: administrators}", "public_base_url"),
+            ("server: {mfa_required_for: all}", "public_base_url"),
+            ("server: {mfa_required_for: administrators}", "public_base_url"),
             (
-                "server: {second_factor_for: everybody, public_base_url: 'http://chat.example.org'}",
-                "second_factor_for"
+                "server: {mfa_required_for: all, public_base_url: 'http://chat.example.org'}",
+                "mfa_required_for"
             ),
             ("server: {registration: open, registration_token: t}", "server.registration_token"),
             (
@@ -36,10 +36,10 @@ struct SecuritySettingTests {
             ("keys: {command: [vault, read]}", "keys.command"),
             ("keys: {variable: KEY}", "keys.variable"),
             ("audit: {syslog_ca_file: /ca.pem}", "audit.syslog_host"),
-            ("ldap: {base: 'dc=a'}", "ldap.addresses"),
-            ("ldap: {base: 'dc=a', addresses: ['ldaps://a'], bind_password: p}", "ldap.bind_dn"),
+            ("ldap: {base: 'dc=a'}", "ldap.uris"),
+            ("ldap: {base: 'dc=a', uris: ['ldaps://a'], bind_password: p}", "ldap.bind_dn"),
             (
-                "ldap: {base: 'dc=a', addresses: ['ldap://127.0.0.1'], without_tls: true, ca_file: /c}",
+                "ldap: {base: 'dc=a', uris: ['ldap://127.0.0.1'], allow_plaintext: true, ca_file: /c}",
                 "ldap.ca_file"
             ),
             (
@@ -57,8 +57,8 @@ struct SecuritySettingTests {
     func environment() throws {
         expectRejection(
             of: "",
-            ["WARBLER_SERVER_SECOND_FACTOR_FOR": "everybody"],
-            naming: "WARBLER_SERVER__SECOND_FACTOR_FOR"
+            ["WARBLER_SERVER_MFA_REQUIRED_FOR": "all"],
+            naming: "WARBLER_SERVER__MFA_REQUIRED_FOR"
         )
         expectRejection(
             of: "",
@@ -77,7 +77,7 @@ struct SecuritySettingTests {
         #expect(without.effectiveSecondFactorPolicy == .nobody && without.mfaWarning != nil)
         let with = try load("server: {public_base_url: 'https://chat.example.org'}")
         #expect(with.effectiveSecondFactorPolicy == .administrators && with.mfaWarning == nil)
-        #expect(try load("server: {second_factor_for: nobody}").mfaWarning == nil)
+        #expect(try load("server: {mfa_required_for: none}").mfaWarning == nil)
     }
 
     @Test("A reload names every changed setting that it cannot apply, including secrets")

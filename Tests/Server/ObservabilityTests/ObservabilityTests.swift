@@ -113,26 +113,27 @@ struct StructuredLogHandlerTests {
 
 @Suite("Metrics")
 struct MetricsTests {
-    @Test("Each kind is written as OpenMetrics says")
+    @Test("Each metric type is written in the Prometheus text format")
     func format() {
         let metrics = Metrics()
         metrics.counter(.httpRequests, "GET", "/a\"b\\c", "200").add(3)
         metrics.gauge(.httpConnections).set(7)
         metrics.gauge(.diskFreeBytes) { 1.5 }
-        let histogram = metrics.histogram(.httpSeconds, "/a")
+        let histogram = metrics.histogram(.httpRequestDuration, "/a")
         for number in [0.5, 1, 2, 5_000] { histogram.observe(number) }
-        let text = metrics.openMetricsText()
-        #expect(text.hasSuffix("# EOF\n"))
-        #expect(text.contains("# TYPE warbler_http_requests counter\n"))
+        let text = metrics.prometheusText()
+        #expect(text.hasSuffix("\nwarbler_disk_free_bytes 1.5\n"))
+        #expect(text.contains("# TYPE warbler_http_requests_total counter\n"))
         #expect(
             text.contains(
                 "warbler_http_requests_total{method=\"GET\",route=\"/a\\\"b\\\\c\",status=\"200\"} 3\n"
             )
         )
         #expect(text.contains("warbler_http_connections 7\n"))
-        #expect(text.contains("warbler_disk_free_bytes 1.5\n"))
         func expect(_ part: String, _ labels: String, _ value: String) {
-            #expect(text.contains("warbler_http_request_seconds_\(part){\(labels)} \(value)\n"))
+            #expect(
+                text.contains("warbler_http_request_duration_seconds_\(part){\(labels)} \(value)\n")
+            )
         }
         expect("bucket", "route=\"/a\",le=\"0.5\"", "1")
         expect("bucket", "route=\"/a\",le=\"2.5\"", "3")
@@ -145,7 +146,10 @@ struct MetricsTests {
     func identity() {
         let metrics = Metrics()
         #expect(metrics.counter(.logSyncs) === metrics.counter(.logSyncs))
-        #expect(metrics.histogram(.httpSeconds, "a") !== metrics.histogram(.httpSeconds, "b"))
+        #expect(
+            metrics.histogram(.httpRequestDuration, "a")
+                !== metrics.histogram(.httpRequestDuration, "b")
+        )
     }
 
     @Test("Label sets are bounded; the rest is counted together")
@@ -154,7 +158,7 @@ struct MetricsTests {
         for number in 0..<Metrics.labelSetsMax + 50 {
             metrics.counter(.httpRequests, "GET", "/\(number)", "200").add()
         }
-        let text = metrics.openMetricsText()
+        let text = metrics.prometheusText()
         #expect(text.contains("status=\"other\"} 50\n"))
         let sets = text.split(separator: "\n").filter { $0.contains("http_requests_total{") }
         #expect(sets.count == Metrics.labelSetsMax + 1)
@@ -167,12 +171,12 @@ struct MetricsTests {
             for _ in 0..<10_000 {
                 metrics.counter(.logSyncs).add()
                 metrics.gauge(.syncWaiters).add(1)
-                metrics.histogram(.httpSeconds, "/a").observe(0.001)
+                metrics.histogram(.httpRequestDuration, "/a").observe(0.001)
             }
         }
         #expect(metrics.counter(.logSyncs).count == 80_000)
         #expect(metrics.gauge(.syncWaiters).value == 80_000)
-        #expect(metrics.histogram(.httpSeconds, "/a").count == 80_000)
+        #expect(metrics.histogram(.httpRequestDuration, "/a").count == 80_000)
     }
 
     @Test("Names are unique, listed, in base units, and labels are few")
@@ -180,11 +184,13 @@ struct MetricsTests {
         let names = MetricName.all
         #expect(Set(names.map(\.name)).count == names.count)
         for name in names {
-            #expect(name.name.hasPrefix("warbler_"))
-            #expect(!name.name.hasSuffix("_total"))
+            #expect(name.name.hasPrefix("warbler_") || name.name.hasPrefix("process_"))
+            #expect(name.name.hasSuffix("_total") == (name.kind == .counter))
             #expect(!name.name.contains("_ms") && !name.name.contains("_kib"))
             #expect(name.labels.count <= 3)
             #expect(name.help.hasSuffix("."))
+            // The help text is written without escaping.
+            #expect(!name.help.contains("\\") && !name.help.contains("\n"))
             #expect((name.kind == .histogram) == !name.buckets.isEmpty)
         }
     }
@@ -195,7 +201,7 @@ struct MetricsTests {
         metrics.registerProcess(version: "1.2.3")
         #expect(ProcessFigures.residentBytes > 1 << 20)
         #expect(ProcessFigures.openFiles >= 3)
-        #expect(metrics.openMetricsText().contains("warbler_build_info{version=\"1.2.3\"} 1\n"))
+        #expect(metrics.prometheusText().contains("warbler_build_info{version=\"1.2.3\"} 1\n"))
     }
 }
 
@@ -210,7 +216,7 @@ struct ErrorCatalogueTests {
             #expect(!entry.title.hasSuffix("."))
             #expect(entry.meaning.hasSuffix(".") && entry.remedy.count > 5, "\(entry.code)")
         }
-        #expect(ErrorCatalogue.entry(for: "e-key-010")?.exitStatus == 78)
+        #expect(ErrorCatalogue.entry(for: "e-key-mismatch")?.exitStatus == 78)
         #expect(ErrorCatalogue.entry(for: "E-NONE") == nil)
     }
 }

@@ -232,7 +232,7 @@ struct OpenIDClientTests {
     @Test("A provider whose addresses lead inside is refused, unless it is the host that was named")
     func inside() async throws {
         let refusal = OpenIDFailure.unavailable(
-            "the provider's address is inside, and may not be"
+            "the provider's address is not allowed; if the issuer is on a private network, set `allow_private_address`"
         )
         try await withScene({ $0.isInside = false }) { scene in
             await #expect(throws: refusal) { try await scene.person() }

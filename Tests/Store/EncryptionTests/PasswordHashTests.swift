@@ -41,7 +41,7 @@ struct PasswordHashTests {
         }
         #expect(verdict([old]) == .right(stale: false))
         #expect(verdict([old, new]) == .right(stale: true))
-        #expect(verdict([new]) == .unreadable("pepper 1 is not at hand"))
+        #expect(verdict([new]) == .unreadable("pepper 1 is not available"))
         let wrong = Pepper(id: 1, secret: new.secret)
         #expect(verdict([wrong]) == .wrong)
     }

@@ -123,7 +123,10 @@ struct AcceptLossTests {
                 body: []
             )
         ])
-        #expect(try fixture.log.verify().firstBad?.reason == "a loss that nobody accepted")
+        #expect(
+            try fixture.log.verify().firstBad?.reason
+                == "the entry is marked as lost, but the loss was never accepted"
+        )
     }
 
     @Test("A loss outside the log or with an old clock is refused and changes nothing")

@@ -150,7 +150,7 @@ struct AppendTests {
         // Memory holds the last ten now; the read joins both halves.
         #expect(try fixture.log.entries(1..<101, maxBytes: .max) == written)
         fixture.overwrite(50, nil)
-        #expect(throws: LogError.damaged(PartitionID(3), 50, "there is no row")) {
+        #expect(throws: LogError.damaged(PartitionID(3), 50, "the entry is missing")) {
             try fixture.log.entries(40..<60, maxBytes: .max)
         }
         #expect(try fixture.log.entries(91..<101, maxBytes: .max).count == 10)

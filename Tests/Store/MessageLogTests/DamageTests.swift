@@ -102,7 +102,9 @@ struct DamageTests {
         var row = try #require(other.row(6))
         row.replaceSubrange(65..<97, with: try #require(fixture.row(6))[65..<97])
         fixture.overwrite(6, row)
-        #expect(try fixture.log.verify().firstBad == .init(index: 6, reason: "the chain breaks"))
+        #expect(
+            try fixture.log.verify().firstBad == .init(index: 6, reason: "the hash chain is broken")
+        )
         // With its own chain value the record looks whole; then its successor does not fit.
         fixture.overwrite(6, other.row(6))
         #expect(try fixture.log.verify().firstBad?.index == 7)
@@ -114,10 +116,11 @@ struct DamageTests {
         let fixture = try fixture()
         let seven = try #require(fixture.row(7))
         fixture.overwrite(7, nil)
-        #expect(try fixture.log.verify().firstBad?.reason == "there is no row")
+        #expect(try fixture.log.verify().firstBad?.reason == "the entry is missing")
         fixture.overwrite(7, fixture.row(6))
         #expect(
-            try fixture.log.verify().firstBad?.reason == "the row belongs to another place"
+            try fixture.log.verify().firstBad?.reason
+                == "its header does not match its position in the log"
         )
         fixture.overwrite(7, seven)
         fixture.overwrite(10, nil, in: LogFamilies.passing)
@@ -149,7 +152,7 @@ struct DamageTests {
         var row = try #require(fixture.row(6))
         row[row.count - 1] ^= 1
         fixture.overwrite(6, row)
-        #expect(throws: LogError.damaged(PartitionID(3), 6, "its body has another digest")) {
+        #expect(throws: LogError.damaged(PartitionID(3), 6, "its body does not match its digest")) {
             try fixture.log.entries(1..<13, maxBytes: .max)
         }
         #expect(try fixture.log.entries(1..<6, maxBytes: .max).count == 5)

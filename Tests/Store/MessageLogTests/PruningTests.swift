@@ -50,7 +50,7 @@ struct PruningTests {
         var fixture = LogFixture()
         var batch = WriteBatch()
         try fixture.log.append(entries(from: 1, count: 5), into: &batch)
-        #expect(throws: LogError.refused("record 5 is not on disk yet")) {
+        #expect(throws: LogError.refused("log entry 5 is not durable yet")) {
             try fixture.log.prune([5], into: &batch)
         }
     }

@@ -72,10 +72,12 @@ extension ByteReader {
         let status = Int(try u16())
         let message = try string()
         let text = try blob()
-        guard (400...599).contains(status) else { throw .invalid("\(status) is no error") }
+        guard (400...599).contains(status) else {
+            throw .invalid("HTTP status \(status) is not an error status")
+        }
         guard !text.isEmpty else { return MatrixError(code, message, status: status) }
         guard case .object(let fields)? = try? JSONValue(parsing: Array(text)) else {
-            throw .invalid("the fields of an error are no JSON object")
+            throw .invalid("the error fields are not a JSON object")
         }
         return MatrixError(code, message, status: status, fields: fields)
     }

@@ -33,7 +33,7 @@ package struct RecordsWanted: PeerPayload {
         first = LogIndex(try reader.u64())
         last = LogIndex(try reader.u64())
         guard first > .zero, first <= last, last.raw < .max else {
-            throw .invalid("records \(first) to \(last)")
+            throw .invalid("invalid log entry range \(first) to \(last)")
         }
     }
 }
@@ -76,7 +76,7 @@ package struct RecordCopies: PeerPayload {
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
             let entry = try Entry(from: &reader)
             guard entries.last.map(entry.follows) ?? (entry.index > .zero) else {
-                throw .invalid("records are out of order")
+                throw .invalid("the log entries are out of order")
             }
             entries.append(entry)
         }

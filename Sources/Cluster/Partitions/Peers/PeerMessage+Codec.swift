@@ -48,7 +48,7 @@ extension PeerMessage {
     /// refused by its number: it may be dropped, as if it had been lost.
     package init(_ bytes: ArraySlice<UInt8>) throws(DecodeError) {
         guard bytes.count <= Self.bytesMax else {
-            throw .invalid("\(bytes.count) bytes are too many for one message")
+            throw .invalid("the message is too large (\(bytes.count) bytes)")
         }
         var reader = ByteReader(bytes)
         let kind = try reader.u8()

@@ -90,7 +90,9 @@ package struct PeerPresence: PeerPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         from = NodeID(try reader.u32())
         life = try reader.u32()
-        guard let part = Part(rawValue: try reader.u8()) else { throw .invalid("no such part") }
+        guard let part = Part(rawValue: try reader.u8()) else {
+            throw .invalid("unknown presence message type")
+        }
         self.part = part
         number = try reader.varint()
         knownFor = try reader.varint()
@@ -127,7 +129,7 @@ extension PeerPresence.Person {
         let flags = try reader.u8()
         func presence(_ bits: UInt8) throws(DecodeError) -> Presence {
             guard let presence = Presence(rawValue: flags >> bits & 3) else {
-                throw .invalid("no such presence")
+                throw .invalid("unknown presence state")
             }
             return presence
         }

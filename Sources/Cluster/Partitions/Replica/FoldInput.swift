@@ -76,7 +76,7 @@ extension RowFolder {
             try goOn(aboveOutbox: begun.outboxAbove, keys: begun.keysAbove)
         case .membersChanged(let change):
             guard let row = try self.group() else {
-                throw DecodeError.invalid("no record before \(input.index) names the members")
+                throw DecodeError.invalid("no Raft configuration precedes log entry \(input.index)")
             }
             var changed = try ReplicaGroup(decoding: row.group)
             // One that does not fit the members has no effect, on every replica alike.
@@ -116,7 +116,7 @@ extension LogEntry {
         case .normal, .members:
             self = try EntryEnvelope.decode(entry.payload, term: entry.term, index: entry.index)
             guard (entry.kind == .members) == (kind == .incarnationBegun) else {
-                throw .invalid("the envelope holds another kind than the entry is of")
+                throw .invalid("the envelope type does not match the log entry type")
             }
         case .change, .changeV2:
             self.init(

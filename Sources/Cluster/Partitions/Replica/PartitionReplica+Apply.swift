@@ -148,7 +148,11 @@ extension PartitionReplica {
         }
         for token in one.tokens {
             guard one.term == entry.term else {
-                answer(token, .unavailable("another leader's entry took its place"), &output)
+                answer(
+                    token,
+                    .unavailable("a new leader overwrote the uncommitted log entry"),
+                    &output
+                )
                 continue
             }
             let spread = SpreadingAnswer(

@@ -27,7 +27,7 @@ extension PartitionReplica {
         into output: inout HostOutput
     ) throws {
         guard isReady else {
-            answer(token, .unavailable("partition \(id) has no leader here yet"), &output)
+            answer(token, .unavailable("partition \(id) has no ready leader on this node"), &output)
             if let delivery { refused(delivery, &output) }
             return
         }
@@ -48,7 +48,8 @@ extension PartitionReplica {
             answer(
                 token,
                 raft.isStillFollowed
-                    ? .rejected(error) : .unavailable("partition \(id) may have another leader"),
+                    ? .rejected(error)
+                    : .unavailable("the leader of partition \(id) may have changed"),
                 &output
             )
             // A message is rejected only when one before it is missing: it must not be lost too.
@@ -128,7 +129,8 @@ extension PartitionReplica {
         // An entry of more could not be read again: of an account in tens of thousands of rooms.
         guard facts.count <= EntryBody.factsMax else {
             try loseCount()
-            let text = "This changes more than \(EntryBody.factsMax) things at once"
+            let text =
+                "The request is too large: it would make more than \(EntryBody.factsMax) changes"
             refuse(proposal, .rejected(.tooLarge(text)), &output)
             return
         }
@@ -140,7 +142,7 @@ extension PartitionReplica {
         ) { EntryBody.encode(facts, into: &$0) }
         guard payload.count <= PeerMessage.entryBytesMax else {
             try loseCount()
-            let text = "This makes a record of \(payload.count) bytes"
+            let text = "The request is too large: its log entry would have \(payload.count) bytes"
             refuse(proposal, .rejected(.tooLarge(text)), &output)
             return
         }
@@ -240,10 +242,10 @@ extension PartitionReplica {
             for token in one.tokens { answer(token, .outcomeUnknown, &output) }
             if let origin = one.origin { refused(origin, &output) }
         }
-        for token in receipts.tokens { answer(token, .unavailable("leadership moved"), &output) }
+        for token in receipts.tokens { answer(token, .unavailable("the leader changed"), &output) }
         receipts = CollectedReceipts()
         for one in deferred {
-            answer(one.token, .unavailable("leadership moved"), &output)
+            answer(one.token, .unavailable("the leader changed"), &output)
             if let delivery = one.delivery { refused(delivery, &output) }
         }
         for one in repeats {

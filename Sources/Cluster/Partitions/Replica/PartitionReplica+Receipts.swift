@@ -62,7 +62,7 @@ extension PartitionReplica {
         into output: inout HostOutput
     ) -> Bool {
         guard isReady else {
-            answer(token, .unavailable("partition \(id) has no leader here yet"), &output)
+            answer(token, .unavailable("partition \(id) has no ready leader on this node"), &output)
             return false
         }
         if let refusal = decider.space.refusalOfReceipts {

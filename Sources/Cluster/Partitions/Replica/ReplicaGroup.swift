@@ -85,7 +85,11 @@ extension ReplicaGroup {
         guard !log.isEmpty else { return nil }
         let record = try log.record(at: log.firstIndex).entry
         guard let group = try FoldInput(record).firstGroup else {
-            throw LogError.damaged(log.partition, record.index, "a log does not begin like this")
+            throw LogError.damaged(
+                log.partition,
+                record.index,
+                "the entry is not a valid first entry of a log"
+            )
         }
         self = group
     }

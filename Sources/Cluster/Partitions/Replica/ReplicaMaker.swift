@@ -112,7 +112,9 @@ extension ReplicaLog {
         let base = log.base
         if let applied = try rows.applied, applied.index >= base.index {
             guard let row = try rows.group else {
-                throw DecodeError.invalid("the rows of partition \(log.partition) name no members")
+                throw DecodeError.invalid(
+                    "the state store has no Raft configuration for partition \(log.partition)"
+                )
             }
             return (applied, try ReplicaGroup(decoding: row.group))
         }

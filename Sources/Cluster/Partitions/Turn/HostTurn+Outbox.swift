@@ -63,7 +63,9 @@ extension HostTurn {
         output.refused = []
         for (delivery, target) in refused {
             if let token = delivery.token {
-                let outcome = CommandOutcome.unavailable("partition \(target) did not take it")
+                let outcome = CommandOutcome.unavailable(
+                    "partition \(target) did not accept the command"
+                )
                 output.answers.append(.command(token: token, outcome))
                 continue
             }
@@ -203,7 +205,13 @@ extension PartitionReplica {
         }
         let late = deferred.filter(isLate)
         guard !late.isEmpty else { return }
-        for one in late { answer(one.token, .unavailable("no key is at hand"), &output) }
+        for one in late {
+            answer(
+                one.token,
+                .unavailable("a required encryption key is not available yet"),
+                &output
+            )
+        }
         deferred.removeAll(where: isLate)
     }
 }

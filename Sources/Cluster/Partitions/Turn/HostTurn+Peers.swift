@@ -52,7 +52,7 @@ extension HostTurn {
         _ output: inout HostOutput
     ) {
         if case .gateway(let token) = asker, requests.clientCount >= settings.requestsMax {
-            let why = "too much is under way to other nodes"
+            let why = "too many requests to other nodes are in flight"
             output.answers.append(.command(token: token, .unavailable(why)))
             return
         }
@@ -174,7 +174,7 @@ extension HostTurn {
         touch(partition)
         guard isTaken == nil else { return }
         // Another replica may lead in its place.
-        let why = "partition \(partition) is not served there"
+        let why = "the remote node does not serve partition \(partition)"
         output.answers.append(.command(token: token, .unavailable(why)))
     }
 

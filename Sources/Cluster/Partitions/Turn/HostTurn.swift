@@ -305,7 +305,8 @@ package struct HostTurn: Sendable {
         // Others hold what is awaited from them, or have their own, and will say who leads.
         outOfService.contains(partition) && membership.awaited[partition] == nil
             && watch.nodes.isEmpty
-            ? .rejected(.outOfService) : .unavailable("no replica of \(partition) here")
+            ? .rejected(.outOfService)
+            : .unavailable("this node has no replica of partition \(partition)")
     }
 
     /// Whoever waited for a replica that went hears of it, and its rows of this pass go with it: they

@@ -33,5 +33,5 @@ package struct PartitionFault: Error, Sendable, CustomStringConvertible {
         partition == .keys || partition == .control
     }
 
-    package var description: String { "partition \(partition) is out of service: \(cause)" }
+    package var description: String { "partition \(partition) is unavailable: \(cause)" }
 }

@@ -35,13 +35,13 @@ package struct JoinRequest: Hashable, Sendable {
         } catch let failure as LinkFailure {
             throw failure
         } catch {
-            throw .malformed("a request to join that cannot be read: \(error)")
+            throw .malformed("cannot decode the join request: \(error)")
         }
         guard secret.count == Self.secretCount else {
-            throw .malformed("a request to join without its token")
+            throw .malformed("the join request has no token")
         }
         guard address.host.isEmpty || PeerAddress.isHost(address.host), address.port > 0 else {
-            throw .malformed("a request to join from nowhere")
+            throw .malformed("the join request has no valid address")
         }
     }
 }
@@ -105,7 +105,7 @@ package struct JoinAnswer: Hashable, Sendable {
             let node = NodeID(try reader.u32())
             let name = try reader.string()
             guard let key = PeerKey(Array(try reader.raw(PeerKey.count))) else {
-                throw .invalid("a node has no key")
+                throw .invalid("a node in the list has no public key")
             }
             let address = PeerAddress(host: try reader.string(), port: try reader.u16())
             let standing: Peer.Standing = try reader.u8() == 1 ? .member : .removed
@@ -157,7 +157,7 @@ package enum JoinReply: Hashable, Sendable {
 
     package init(_ frame: Frame) throws(LinkFailure) {
         if let refusal = Refusal(frame) { throw .refused(refusal) }
-        guard frame.kind == .joined else { throw .malformed("no answer to a request to join") }
+        guard frame.kind == .joined else { throw .malformed("expected a join response") }
         do {
             var reader = ByteReader(frame.body)
             switch try reader.u8() {
@@ -167,6 +167,6 @@ package enum JoinReply: Hashable, Sendable {
             case let other: throw DecodeError.unknownKind(UInt64(other))
             }
             try reader.expectEnd()
-        } catch { throw .malformed("an answer that cannot be read: \(error)") }
+        } catch { throw .malformed("cannot decode the join response: \(error)") }
     }
 }

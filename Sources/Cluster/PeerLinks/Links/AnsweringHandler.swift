@@ -65,7 +65,8 @@ final class AnsweringHandler: ChannelInboundHandler {
                 switch state {
                 case .stranger: greet(frame, channel)
                 case .guest(let peer, _): try take(&frame, from: peer)
-                case .candidate: throw LinkFailure.malformed("more than a request to join")
+                case .candidate:
+                    throw LinkFailure.malformed("unexpected data after the join request")
                 case .cut: return
                 }
             }
@@ -127,7 +128,10 @@ final class AnsweringHandler: ChannelInboundHandler {
             request.address.host = channel.channel.remoteAddress?.plainAddress ?? ""
         }
         guard context.roster.becomeCandidate(stranger) else {
-            return sayLast(JoinReply.notYet("too many machines ask at once").frame, channel)
+            return sayLast(
+                JoinReply.notYet("too many join requests are in progress").frame,
+                channel
+            )
         }
         state = .candidate
         deadline?.cancel()
@@ -163,11 +167,13 @@ final class AnsweringHandler: ChannelInboundHandler {
         var frames = FrameReader(bodyBytesMax: Frame.unpackedBytesMax)
         frames.add(try Frame.unpacked(frame.body))
         while var one = try frames.next() { try read(&one, from: peer) }
-        guard frames.isEmpty else { throw .malformed("half a frame in a package") }
+        guard frames.isEmpty else {
+            throw .malformed("a compressed batch ends with an incomplete frame")
+        }
     }
 
     private func read(_ frame: inout Frame, from peer: Peer) throws(LinkFailure) {
-        guard frame.kind == .message else { throw .malformed("no message") }
+        guard frame.kind == .message else { throw .malformed("expected a message frame") }
         let message: PeerMessage
         do {
             message = try PeerMessage(frame.body[...])
@@ -181,7 +187,7 @@ final class AnsweringHandler: ChannelInboundHandler {
             reader.wipeRead()
         }
         guard message.mayComeFrom(peer.node) else {
-            throw .malformed("a message in the name of another node")
+            throw .malformed("the sender of a message is not the authenticated node")
         }
         guard peer.standing == .member || message.isLastWord else { return }
         let isFirst = last == nil

@@ -64,7 +64,9 @@ final class CallingHandler: ChannelInboundHandler {
 
     private func take(_ frame: Frame, _ context: ChannelHandlerContext) throws(LinkFailure) {
         if let refusal = Refusal(frame) { throw .refused(refusal) }
-        guard frame.kind == .welcome, !isWelcome else { throw .malformed("no welcome") }
+        guard frame.kind == .welcome, !isWelcome else {
+            throw .malformed("expected a single handshake response")
+        }
         isWelcome = true
         deadline?.cancel()
         link.opened(number, context.channel)

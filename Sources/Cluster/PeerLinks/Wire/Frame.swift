@@ -64,13 +64,13 @@ package struct FrameReader {
             return nil
         }
         guard length >= 1, length - 1 <= bodyBytesMax else {
-            throw .malformed("a frame of \(length) bytes")
+            throw .malformed("invalid frame length \(length)")
         }
         guard buffer.readableBytes >= 4 + Int(length) else { return nil }
         buffer.moveReaderIndex(forwardBy: 4)
         guard let number: UInt8 = buffer.readInteger(), let kind = FrameKind(rawValue: number),
             let body = buffer.readBytes(length: Int(length) - 1)
-        else { throw .malformed("a frame of an unknown kind") }
+        else { throw .malformed("unknown frame type") }
         return Frame(kind: kind, body: body)
     }
 

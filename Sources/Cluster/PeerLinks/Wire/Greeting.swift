@@ -49,7 +49,7 @@ package struct Hello: Equatable {
 
     /// Throws `refused` for what is answered by a refusal.
     package init(_ frame: Frame, by version: UInt16) throws(LinkFailure) {
-        guard frame.kind == .hello else { throw .malformed("no hello") }
+        guard frame.kind == .hello else { throw .malformed("expected a handshake request") }
         do {
             var reader = ByteReader(frame.body)
             // What follows may look different in another version.
@@ -61,20 +61,20 @@ package struct Hello: Equatable {
             from = NodeID(try reader.u32())
             to = NodeID(try reader.u32())
             guard let lane = PeerLane(rawValue: try reader.u8()) else {
-                throw LinkFailure.malformed("an unknown lane")
+                throw LinkFailure.malformed("unknown lane")
             }
             self.lane = lane
             let host = try reader.string()
             let port = try reader.u16()
             guard host.utf8.count <= PeerAddress.hostBytesMax else {
-                throw LinkFailure.malformed("a host's name of \(host.utf8.count) bytes")
+                throw LinkFailure.malformed("invalid host name length \(host.utf8.count)")
             }
             address = host.isEmpty || port == 0 ? nil : PeerAddress(host: host, port: port)
             try reader.expectEnd()
         } catch let failure as LinkFailure {
             throw failure
         } catch {
-            throw .malformed("a hello that cannot be read: \(error)")
+            throw .malformed("cannot decode the handshake request: \(error)")
         }
     }
 
@@ -111,11 +111,12 @@ package enum Refusal: Hashable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .otherVersion(let version): "it speaks version \(version) of the cluster's protocol"
-        case .otherCluster: "it belongs to another cluster"
-        case .otherNode: "another node answers at this address"
-        case .unknownNode: "it does not know this node"
-        case .wrongKey: "it knows this node by another key"
+        case .otherVersion(let version):
+            "the peer uses incompatible cluster protocol version \(version)"
+        case .otherCluster: "the peer belongs to a different cluster"
+        case .otherNode: "a different node is listening at this address"
+        case .unknownNode: "the peer does not list this node as a member"
+        case .wrongKey: "the peer expects a different public key for this node"
         case .removed: "this node was removed from the cluster"
         }
     }
@@ -124,12 +125,12 @@ package enum Refusal: Hashable, Sendable, CustomStringConvertible {
     package var complaint: String {
         switch self {
         case .otherVersion(let own):
-            "it speaks another version of the cluster's protocol than this node, which speaks \(own)"
-        case .otherCluster: "it belongs to another cluster"
-        case .otherNode: "it looked for another node at this address"
-        case .unknownNode: "this node does not know it"
-        case .wrongKey: "this node knows it by another key"
-        case .removed: "it was removed from the cluster"
+            "the peer does not use cluster protocol version \(own), which this node requires"
+        case .otherCluster: "the peer belongs to a different cluster"
+        case .otherNode: "the peer expected a different node at this address"
+        case .unknownNode: "the peer is not a known member of this cluster"
+        case .wrongKey: "the peer's public key does not match the registered key"
+        case .removed: "the peer was removed from the cluster"
         }
     }
 
@@ -188,12 +189,12 @@ package enum LinkFailure: Error, Hashable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .refused(let refusal): refusal.description
-        case .impostor: "who answers at this address does not have the node's key"
+        case .impostor: "the server at this address did not present the node's public key"
         case .unreachable(let reason): reason
-        case .ended: "nobody listens at its address"
-        case .silent: "no greeting in time"
-        case .malformed(let what): "it sent \(what)"
-        case .closed: "it closed the connection"
+        case .ended: "connection refused"
+        case .silent: "the handshake timed out"
+        case .malformed(let what): "protocol error: \(what)"
+        case .closed: "the peer closed the connection"
         }
     }
 }

@@ -40,7 +40,7 @@ extension Frame {
     package static func unpacked(_ body: [UInt8]) throws(LinkFailure) -> ByteBuffer {
         var reader = ByteReader(body)
         guard let length = try? reader.u32(), length <= unpackedBytesMax else {
-            throw .malformed("a package of no or too many bytes")
+            throw .malformed("a compressed batch is empty or too large")
         }
         let (count, block) = (Int(length), Array(reader.rest()))
         var frames = ByteBufferAllocator().buffer(capacity: count)
@@ -55,7 +55,7 @@ extension Frame {
                 return max(0, Int(result))
             }
         }
-        guard written == count else { throw .malformed("a package that cannot be opened") }
+        guard written == count else { throw .malformed("cannot decompress a batch") }
         return frames
     }
 }

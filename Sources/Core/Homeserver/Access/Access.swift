@@ -2,10 +2,10 @@
 package struct RoleHolder: Sendable, Hashable {
     /// Why its role is of no use to it now.
     package enum Obstacle: String, Sendable {
-        case missing = "has no account"
-        case closed = "is closed"
+        case missing = "does not exist"
+        case closed = "is deactivated"
         case locked = "is locked"
-        case lapsed = "has its role from a provider, and must log in by that again"
+        case lapsed = "must log in through the identity provider again to renew the role"
     }
 
     package let userID: String
@@ -45,7 +45,7 @@ package enum Access {
     package struct Verdict: Sendable, Hashable {
         package enum Answer: String, Sendable {
             case yes, no
-            case withSecondPerson = "with a second person"
+            case withSecondPerson = "with approval"
         }
 
         package let answer: Answer
@@ -70,47 +70,79 @@ package enum Access {
     ) -> Verdict {
         let name = action.rawValue
         switch (action.grant, asker) {
-        case (.anybody, _): return Verdict(.yes, "\(name) is open to anybody")
-        case (.accounts, .chatSession): return Verdict(.yes, "\(name) is open to every account")
-        case (.accounts, _): return Verdict(.no, "\(name) needs the login of a Matrix client")
+        case (.anybody, _): return Verdict(.yes, "The permission \(name) requires no login.")
+        case (.accounts, .chatSession):
+            return Verdict(.yes, "Every account has the permission \(name).")
+        case (.accounts, _):
+            return Verdict(
+                .no,
+                "The permission \(name) requires an active login from a Matrix client."
+            )
         case (.roles, .stranger), (.roles, .chatSession):
-            return Verdict(.no, "\(name) needs `warbler login`: no chat session carries a role")
+            return Verdict(
+                .no,
+                """
+                The permission \(name) requires `warbler login`. Roles do not apply in Matrix \
+                clients.
+                """
+            )
         case (.roles, .machine):
-            return Verdict(.yes, "the local socket is an owner who needs no second person")
+            return Verdict(
+                .yes,
+                "The local admin socket has all permissions and needs no approval."
+            )
         case (.roles([]), .desk):
-            return Verdict(.no, "\(name) is for no role: run it on a node, as root")
+            return Verdict(
+                .no,
+                "No role has the permission \(name). Run the command as root on a node."
+            )
         case (.roles(let roles), .desk(let who)):
             if let obstacle = who.obstacle {
-                return Verdict(.no, "\(who.userID) \(obstacle.rawValue)")
+                return Verdict(.no, "\(who.userID) \(obstacle.rawValue).")
             }
             let has = "\(who.userID) has the role \(who.role.name)"
             guard roles.contains(who.role) else {
-                return Verdict(.no, "\(has), and \(name) is for: \(names(roles))")
+                return Verdict(
+                    .no,
+                    """
+                    \(has), but the permission \(name) requires one of these roles: \
+                    \(names(roles)).
+                    """
+                )
             }
             let reach = who.role.reach
             let isOwn = subject?.userID == who.userID
-            let stepsDown = isOwn && action == .giveRoles
+            let stepsDown = isOwn && action == .assignRoles
             if action.changesAccount, let subject, !reach.contains(subject.role), !stepsDown {
                 return Verdict(
                     .no,
-                    "\(has), which changes no account with the role \(subject.role.name), only: \(names(reach))"
+                    """
+                    \(has), which cannot change an account with the role \(subject.role.name). It \
+                    can change only accounts with these roles: \(names(reach)).
+                    """
                 )
             }
             if let given, !reach.contains(given) {
-                return Verdict(.no, "\(has), which gives only these roles: \(names(reach))")
+                return Verdict(.no, "\(has), which can assign only these roles: \(names(reach)).")
             }
             if stepsDown, !who.row.provider.isEmpty, given?.isPrivileged == true {
                 return Verdict(
                     .no,
-                    "\(has) from groups, and one given by hand would outlast them: ask an owner"
+                    """
+                    \(has) through group membership and cannot replace it with a permanent role. \
+                    Ask an owner to assign the role.
+                    """
                 )
             }
-            guard action.needsSecondPerson, !isOwn else {
-                return Verdict(.yes, "\(has), which may \(name)")
+            guard action.requiresApproval, !isOwn else {
+                return Verdict(.yes, "\(has), which has the permission \(name).")
             }
             return Verdict(
                 .withSecondPerson,
-                "\(has), which may \(name) once a second person approves; where there is none, after a day"
+                """
+                \(has), which has the permission \(name). Another user must approve the request. \
+                If there is no eligible approver, the requester can approve it after 24 hours.
+                """
             )
         }
     }

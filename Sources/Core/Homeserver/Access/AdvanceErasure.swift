@@ -82,7 +82,10 @@ package struct AdvanceErasure: CommandPayload {
             guard own.count < Self.waitingMax else {
                 return .rejected(
                     .forbidden(
-                        "\(Self.waitingMax) erasures of yours wait already: have them approved, or cancel some"
+                        """
+                        You already have \(Self.waitingMax) pending erasure requests. Have some \
+                        approved or cancel them.
+                        """
                     )
                 )
             }
@@ -99,18 +102,22 @@ package struct AdvanceErasure: CommandPayload {
         case (_, nil): return .rejected(.noSuchApproval)
         case (.cancel, let row?):
             return row.isApproved
-                ? .rejected(.forbidden("It was approved: too late to take it back")) : set(nil)
+                ? .rejected(.forbidden("The request was already approved and cannot be cancelled."))
+                : set(nil)
         case (.approve, var row?):
             guard row.subject.sameBytes(as: subject) else {
                 return .rejected(
                     .forbidden(
-                        "This would erase something else than you named: see `warbler approval show`"
+                        """
+                        The user or room ID does not match the request. Check it with `warbler \
+                        approval show`.
+                        """
                     )
                 )
             }
             guard actor != row.asker || now >= row.dueAt else {
                 return .rejected(
-                    .forbidden("You asked for it yourself, and the day's wait is not over")
+                    .forbidden("You can approve your own request only after 24 hours.")
                 )
             }
             row.isApproved = true
@@ -121,6 +128,9 @@ package struct AdvanceErasure: CommandPayload {
 
 extension MatrixError {
     package static let noSuchApproval = MatrixError.notFound(
-        "Nothing waits under this ID: it was done, taken back, or asked for more than a week ago"
+        """
+        There is no pending request with this ID. It may have been completed or cancelled, or it \
+        may have expired.
+        """
     )
 }

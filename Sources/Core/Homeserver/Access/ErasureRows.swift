@@ -23,7 +23,7 @@ package struct ErasureRow: Row {
     }
 
     package var action: AccessAction {
-        subject.utf8.first == UInt8(ascii: "@") ? .erasePeople : .eraseRooms
+        subject.utf8.first == UInt8(ascii: "@") ? .eraseUsers : .eraseRooms
     }
     package var dueAt: UInt64 { askedAt + Self.waitMilliseconds }
     package var expiresAt: UInt64 { askedAt + Self.lifeMilliseconds }

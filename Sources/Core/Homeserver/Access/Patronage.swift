@@ -14,10 +14,12 @@ package struct Patronage: Sendable {
     /// Why two accounts may be one person's; nil where they count as two people.
     package func doubt(about other: Patronage, now: UInt64) -> String? {
         let (one, two) = (holder, other.holder)
-        guard one.userID != two.userID else { return "it is the same account" }
+        guard one.userID != two.userID else {
+            return "the approver and the requester are the same account"
+        }
         for (client, patron) in [(self, two.userID), (other, one.userID)]
         where client.hands.contains(patron) {
-            return "\(client.holder.userID) has its role, or a way in, from \(patron)"
+            return "\(client.holder.userID) was provisioned by \(patron)"
         }
         // Who makes two accounts for it gains nothing over waiting.
         let latest = max(one.row.patronizedAt, two.row.patronizedAt)
@@ -25,11 +27,14 @@ package struct Patronage: Sendable {
             now < latest + ErasureRow.waitMilliseconds
         {
             return
-                "both have their role, or a way in, from \(both), one of them for less than a day"
+                "both accounts were provisioned by \(both), one of them in the last 24 hours"
         }
         let providers = Set([one.row.provider, two.row.provider])
         guard providers.count == 1 || providers.contains("") else {
-            return "their roles are from two providers, and one person may be known to both"
+            return """
+                the two roles come from different identity providers, so one user could own both \
+                accounts
+                """
         }
         return nil
     }

@@ -21,8 +21,30 @@ package enum Role: UInt8, CaseIterable, Sendable, Hashable {
         case .moderator: "moderator"
         case .auditor: "auditor"
         case .support: "support"
-        case .person: "person"
+        case .person: "user"
         case .bot: "bot"
+        }
+    }
+
+    /// A one-sentence description for the permissions reference.
+    package var summary: String {
+        switch self {
+        case .owner:
+            "Has every permission that a role can have, and can assign any role."
+        case .administrator:
+            "Manages users, rooms and the cluster, but cannot read the audit log."
+        case .operator:
+            "Manages the cluster, but cannot manage users or rooms."
+        case .moderator:
+            "Handles abuse reports and media, and can erase rooms."
+        case .auditor:
+            "Has read-only access to the audit log, accounts, roles and cluster status."
+        case .support:
+            "Unlocks and recovers accounts that have the role `user` or `bot`."
+        case .person:
+            "Uses Matrix and has no administrative permissions; this is the default role."
+        case .bot:
+            "Has the same permissions as `user`, but can have separate IP rules."
         }
     }
 

@@ -60,7 +60,9 @@ package struct SetRole: CommandPayload {
             }
         }
         guard row.role != .owner || row.provider.isEmpty else {
-            return .rejected(.forbidden("No provider's groups make an owner"))
+            return .rejected(
+                .forbidden("The role owner cannot be granted through OIDC or LDAP groups.")
+            )
         }
         var next = row
         next.revision += 1

@@ -27,7 +27,7 @@ package struct Confirmed: CommandPayload {
         passwordVersion = try reader.varint()
         var ahead = reader
         guard ![Self.kind, Audited.kind].contains(try ahead.u8()) else {
-            throw .invalid("confirmed twice")
+            throw .invalid("nested password confirmation")
         }
         action = try Command.Action(from: &reader)
     }
@@ -44,7 +44,7 @@ package struct Confirmed: CommandPayload {
         guard try decider.passwordVersion(of: userID) == passwordVersion else {
             return .rejected(
                 .forbidden(
-                    "The password was changed meanwhile, or logged out everywhere: log in anew"
+                    "The password was changed or all devices were logged out during this request. Log in again."
                 )
             )
         }

@@ -35,7 +35,7 @@ package struct DeactivateAccount: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard let account = try decider.rows.account(userID) else {
-            return .rejected(.notFound("There is no such user"))
+            return .rejected(.notFound("User not found"))
         }
         let devices = try decider.rows.devices(userID).map(\.deviceID)
         var facts: [Fact] = [

@@ -33,7 +33,7 @@ extension Decider {
         with more: (inout Self, UserKey) throws -> [Fact]
     ) throws -> Decision {
         guard try rows.account(userID) == nil else {
-            return .rejected(MatrixError(.userInUse, "This user ID is taken"))
+            return .rejected(MatrixError(.userInUse, "User ID already taken"))
         }
         guard let keyID = try takeKeyID(), case .found(let key) = userKey(keyID) else {
             return .parked
@@ -75,7 +75,7 @@ extension Decider {
         _ body: (inout Self, UserKey) throws -> Decision
     ) throws -> Decision {
         guard let account = try rows.account(userID) else {
-            return .rejected(.notFound("There is no such user"))
+            return .rejected(.notFound("User not found"))
         }
         let deactivated = MatrixError(.userDeactivated, "This account has been deactivated")
         guard !account.isDeactivated else { return .rejected(deactivated) }

@@ -44,7 +44,7 @@ package struct LockAccount: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard let account = try decider.rows.account(userID), !account.isDeactivated else {
-            return .rejected(.notFound("There is no such user"))
+            return .rejected(.notFound("User not found"))
         }
         let locks = isLocked ? account.locks.union(reason) : account.locks.subtracting(reason)
         guard locks != account.locks else { return .repeated(.done, after: .zero) }

@@ -42,7 +42,11 @@ package struct SpendLoginToken: CommandPayload {
             token.expiresAt > context.wallMilliseconds,
             try decider.passwordVersion(of: token.userID) == token.passwordVersion,
             device == nil || device?.userID == token.userID
-        else { return .rejected(.forbidden("The login token is unknown or used up")) }
+        else {
+            return .rejected(
+                .forbidden("Invalid login token. The token has expired or has already been used.")
+            )
+        }
         let spent = Fact.loginTokenSpent(
             LoginTokenSpent(userID: token.userID, tokenMAC: tokenMAC)
         )

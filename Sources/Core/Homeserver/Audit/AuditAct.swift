@@ -5,8 +5,10 @@ package import Primitives
 package struct AuditAct: Hashable, Sendable {
     package enum Outcome: String, Sendable {
         /// Another line says what came of it.
-        case begun
-        case done, failed, refused
+        case begun = "started"
+        case done = "succeeded"
+        case failed
+        case refused = "denied"
     }
 
     /// Noun and verb, as in `user.lock`.
@@ -107,7 +109,7 @@ extension AuditAct {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         let action = try reader.string()
         guard let outcome = AuditAct.Outcome(rawValue: try reader.string()) else {
-            throw .invalid("no outcome is called so")
+            throw .invalid("unknown audit outcome")
         }
         self.init(
             action,

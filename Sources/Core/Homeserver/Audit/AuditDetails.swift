@@ -23,7 +23,7 @@ extension Command.Action {
         case .changeFactors(let command):
             if let device = command.device { return login(device, by: "app password") }
             guard command.changes.contains(where: { $0.words != nil }) else { return nil }
-            return AuditAct("account.factors", actor: command.userID)
+            return AuditAct("account.change-credentials", actor: command.userID)
         case .createAccount(let command):
             let device = command.device?.deviceID
             return AuditAct("account.register", actor: command.userID, device: device)
@@ -31,18 +31,19 @@ extension Command.Action {
             let provider = AuditDetail("provider", command.identity.provider)
             return AuditAct("account.register", actor: command.userID, details: [provider])
         case .changePassword(let command):
-            return command.isRenewal ? nil : AuditAct("account.password", actor: command.userID)
+            return command.isRenewal
+                ? nil : AuditAct("account.change-password", actor: command.userID)
         case .revokeCredentials(let command):
             guard command.passwordHash == nil else {
-                return AuditAct("account.password", actor: command.userID)
+                return AuditAct("account.change-password", actor: command.userID)
             }
-            let everywhere = AuditDetail("everywhere", "true")
+            let everywhere = AuditDetail("all_devices", "true")
             return AuditAct("logout", actor: command.userID, details: [everywhere])
         case .removeDevices(let command):
-            let which = AuditDetail("everywhere", String(command.deviceIDs.isEmpty))
+            let which = AuditDetail("all_devices", String(command.deviceIDs.isEmpty))
             return AuditAct("logout", actor: command.userID, details: [which])
         case .deactivateAccount(let command):
-            return AuditAct("account.close", actor: command.userID)
+            return AuditAct("account.deactivate", actor: command.userID)
         case .lockAccount(let command):
             return AuditAct(command.isLocked ? "ldap.lock" : "ldap.unlock", subject: command.userID)
         case .destroyKeys: return AuditAct("keys.destroy")
@@ -55,16 +56,16 @@ extension FactorChange {
     /// Nil where the factors are the same afterwards.
     fileprivate var words: String? {
         switch self {
-        case .setAuthenticator: "authenticator set"
-        case .removeAuthenticator: "authenticator removed"
+        case .setAuthenticator: "TOTP enabled"
+        case .removeAuthenticator: "TOTP removed"
         case .addPasskey: "passkey added"
         case .removePasskey: "passkey removed"
         case .setRecoveryCodes: "recovery codes set"
         case .useRecoveryCode: "recovery code used"
         case .addAppPassword: "app password added"
         case .removeAppPassword: "app password removed"
-        case .link(let identity, _): "linked at \(identity.provider)"
-        case .unlink(let identity): "unlinked at \(identity.provider)"
+        case .link(let identity, _): "\(identity.provider) identity linked"
+        case .unlink(let identity): "\(identity.provider) identity unlinked"
         case .useAuthenticator, .usePasskey, .useAppPassword, .approve: nil
         }
     }
@@ -85,8 +86,8 @@ extension ChangeFactors {
 
 extension CreateAccount {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
-        let role: [AuditDetail] = isAdministrator ? [AuditDetail("role_given", "owner")] : []
-        return AuditDetail.change(from: "no account", to: "open") + role
+        let role: [AuditDetail] = isAdministrator ? [AuditDetail("role_assigned", "owner")] : []
+        return AuditDetail.change(from: "none", to: "active") + role
     }
 }
 
@@ -130,8 +131,8 @@ extension LockAccount {
         let before = try decider.rows.account(userID)?.locks ?? []
         let isOpen = !isLocked && before.subtracting(reason).isEmpty
         return AuditDetail.change(
-            from: before.isEmpty ? "open" : "locked",
-            to: isOpen ? "open" : "locked"
+            from: before.isEmpty ? "active" : "locked",
+            to: isOpen ? "active" : "locked"
         )
     }
 }
@@ -140,8 +141,8 @@ extension DeactivateAccount {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
         let wasClosed = try decider.rows.account(userID)?.isDeactivated == true
         return AuditDetail.change(
-            from: wasClosed ? "closed" : "open",
-            to: erase ? "erased" : "closed"
+            from: wasClosed ? "deactivated" : "active",
+            to: erase ? "erased" : "deactivated"
         )
     }
 }
@@ -172,7 +173,7 @@ extension CloseReport {
 
 extension SetJoinToken {
     package func auditDetails(in decider: Decider) throws -> [AuditDetail] {
-        [AuditDetail("change", token == nil ? "token revoked" : "token made")]
+        [AuditDetail("change", token == nil ? "token revoked" : "token created")]
     }
 }
 
@@ -193,7 +194,7 @@ extension ChangeNode {
             case .remove: .removed
             case .ringsDestroyed: .erased
             }
-        return [AuditDetail("of_node", "\(node)")]
+        return [AuditDetail("target_node", "\(node)")]
             + AuditDetail.change(from: before ?? "none", to: "\(after)")
     }
 }

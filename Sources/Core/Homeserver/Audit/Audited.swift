@@ -22,7 +22,7 @@ package struct Audited: CommandPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         draft = try LineDraft(from: &reader)
         var ahead = reader
-        guard try ahead.u8() != Self.kind else { throw .invalid("audited twice") }
+        guard try ahead.u8() != Self.kind else { throw .invalid("nested audited command") }
         action = try Command.Action(from: &reader)
     }
 
@@ -34,7 +34,7 @@ package struct Audited: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        .rejected(.invalidParam("A line stands around a whole command"))
+        .rejected(.invalidParam("An audited command cannot be nested in another command"))
     }
 }
 

@@ -23,10 +23,10 @@ package struct RecordDrill: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.rows.backupPlans().contains(where: { $0.target == fact.target }) else {
-            return .rejected(.notFound("Nothing is backed up there"))
+            return .rejected(.notFound("No backup is configured for this target"))
         }
         guard fact.drill.trouble.utf8.count <= BackupDrill.troubleBytesMax else {
-            return .rejected(.invalidParam("What went wrong takes too many words"))
+            return .rejected(.invalidParam("The error message of the restore drill is too long"))
         }
         return .append([.backupDrilled(fact)], .done)
     }

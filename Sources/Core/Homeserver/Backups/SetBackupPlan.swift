@@ -37,13 +37,15 @@ package struct SetBackupPlan: CommandPayload {
     ) throws -> Decision {
         guard (1...Self.targetBytesMax).contains(target.utf8.count) else {
             return .rejected(
-                .invalidParam("A target has 1 to \(Self.targetBytesMax) characters")
+                .invalidParam("A backup target must be 1 to \(Self.targetBytesMax) characters long")
             )
         }
         let others = try decider.rows.backupPlans().filter { $0.target != target }
         guard plan == nil || others.count < Self.targetsMax else {
             return .rejected(
-                .limitReached("There are \(Self.targetsMax) targets already: stop one of them")
+                .limitReached(
+                    "The limit of \(Self.targetsMax) backup targets has been reached. Stop the backup to one target first."
+                )
             )
         }
         return .append([.backupPlanSet(BackupPlanSet(target: target, plan: plan))], .done)

@@ -40,7 +40,7 @@ package struct SetCrossSigningKeys: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.rows.account(userID)?.isDeactivated == false else {
-            return .rejected(.notFound("There is no such user"))
+            return .rejected(.notFound("User not found"))
         }
         let before = try decider.rows.crossSigningKeys(of: userID) ?? CrossSigningKeys()
         let after = before.replaced(by: keys)
@@ -54,7 +54,9 @@ package struct SetCrossSigningKeys: CommandPayload {
         }
         // Signatures name either by the same words: one could be taken for the other.
         guard try keys.ids.allSatisfy({ try decider.rows.device(userID, $0) == nil }) else {
-            return .rejected(.forbidden("A device of this user goes by the ID of this key"))
+            return .rejected(
+                .forbidden("The ID of this cross-signing key is already in use as a device ID")
+            )
         }
         let isOther = before.gives(wayTo: keys)
         let fact = CrossSigningSet(userID: userID, keys: after, isOther: isOther)

@@ -74,7 +74,9 @@ package struct SetDehydratedDevice: CommandPayload {
             let isFree = try !decider.rows.loggedIn(userID).contains { $0.deviceID == deviceID }
             guard isFree, try !decider.rows.isCrossSigningKey(deviceID, of: userID) else {
                 return .rejected(
-                    .invalidParam("Something else of this user goes by this device ID")
+                    .invalidParam(
+                        "This device ID is already in use by another device or a cross-signing key"
+                    )
                 )
             }
             guard Set((oneTime + fallbacks).map(\.algorithm)).count <= UploadKeys.algorithmsMax

@@ -107,7 +107,8 @@ package struct ApproveDeskCode: CommandPayload {
     ) throws -> Decision {
         if let known = try decider.rows.deskApproval(of: code) {
             return known.userID == approval.userID
-                ? .repeated(.done, after: .zero) : .rejected(.forbidden("The code is used up"))
+                ? .repeated(.done, after: .zero)
+                : .rejected(.forbidden("This code has already been used."))
         }
         let (all, now) = (
             try decider.rows.named(decider.rows.keys.deskCodes), context.wallMilliseconds

@@ -88,7 +88,13 @@ package struct OpenDeskLogin: CommandPayload {
         guard used.expiresAt > now, !spent.contains(used.name),
             let account = try decider.rows.account(user), !account.isDeactivated,
             account.locks.isEmpty, account.passwordVersion == approval.passwordVersion
-        else { return .rejected(.forbidden("The code is over or used up: log in again")) }
+        else {
+            return .rejected(
+                .forbidden(
+                    "The code has expired or has already been used. Run `warbler login` again."
+                )
+            )
+        }
         let others = try decider.rows.deskLogins(of: user).alive(at: now).suffix(
             Self.perUserMax - 1
         )

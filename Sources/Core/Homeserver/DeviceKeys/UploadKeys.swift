@@ -4,7 +4,7 @@ import Projections
 
 extension MatrixError {
     static let tooManyAlgorithms = limitReached(
-        "A device has keys for at most \(UploadKeys.algorithmsMax) algorithms"
+        "A device may have keys for at most \(UploadKeys.algorithmsMax) algorithms"
     )
 }
 
@@ -75,7 +75,7 @@ package struct UploadKeys: CommandPayload {
     ) throws -> Decision {
         let rows = decider.rows
         guard try rows.device(userID, deviceID) != nil else {
-            return .rejected(.notFound("There is no such device"))
+            return .rejected(.notFound("Device not found"))
         }
         let stored = try rows.deviceKeys(userID, deviceID) ?? DeviceKeysRow()
         let isNew = !published.isEmpty && published != stored.published
@@ -84,7 +84,9 @@ package struct UploadKeys: CommandPayload {
                 || publicKeys(of: stored.published) == publicKeys(of: published)
         else {
             return .rejected(
-                .invalidParam("A device's identity keys never change: log in as a new device")
+                .invalidParam(
+                    "The identity keys of a device cannot be changed. Log in as a new device."
+                )
             )
         }
         let known = Dictionary(
@@ -95,7 +97,7 @@ package struct UploadKeys: CommandPayload {
         let tally = try rows.deviceTally(userID, deviceID)
         guard added.count + Int(tally.oneTime.values.reduce(0, +)) <= Self.oneTimeMax else {
             return .rejected(
-                .limitReached("A device has at most \(Self.oneTimeMax) one-time keys")
+                .limitReached("A device may have at most \(Self.oneTimeMax) one-time keys")
             )
         }
         // Of two for one algorithm the last one counts.

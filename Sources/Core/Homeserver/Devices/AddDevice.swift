@@ -73,7 +73,9 @@ package struct AddDevice: CommandPayload {
         try decider.withKey(userID) { decider, key in
             let networks = try decider.rows.account(userID)?.networks ?? []
             guard try decider.rows.dehydratedDevice(of: userID)?.deviceID != deviceID else {
-                return .rejected(.invalidParam("The dehydrated device goes by this ID"))
+                return .rejected(
+                    .invalidParam("This device ID is already in use by the dehydrated device")
+                )
             }
             if let known = try decider.rows.device(userID, deviceID) {
                 let same = fact(since: known.createdAt, known.sealedName, after: networks)
@@ -81,12 +83,18 @@ package struct AddDevice: CommandPayload {
             }
             // Signatures name either by the same words: one could be taken for the other.
             guard try !decider.rows.isCrossSigningKey(deviceID, of: userID) else {
-                return .rejected(.invalidParam("A key of this user goes by this device ID"))
+                return .rejected(
+                    .invalidParam("This device ID is already in use by a cross-signing key")
+                )
             }
             // Rows go by bytes, while `==` takes all spellings of a letter for one: no two IDs may differ by that alone.
             let others = try decider.rows.loggedIn(userID)
             guard !others.contains(where: { $0.deviceID == deviceID }) else {
-                return .rejected(.invalidParam("A device goes by another spelling of this ID"))
+                return .rejected(
+                    .invalidParam(
+                        "This device ID is Unicode-equivalent to the ID of an existing device. Choose another ID."
+                    )
+                )
             }
             let unused = try leastUsed(
                 among: others,

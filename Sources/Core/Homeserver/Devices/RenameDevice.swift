@@ -35,7 +35,7 @@ package struct RenameDevice: CommandPayload {
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
             guard try decider.rows.device(userID, deviceID) != nil else {
-                return .rejected(.notFound("There is no such device"))
+                return .rejected(.notFound("Device not found"))
             }
             let sealed = decider.seal(Array(name.utf8), .device(userID, deviceID), key)
             let fact = DeviceRenamed(userID: userID, deviceID: deviceID, sealedName: sealed)

@@ -34,7 +34,7 @@ package struct MoveAlias: CommandPayload {
     ) throws -> Decision {
         guard let known = try decider.rows.alias(alias), known.isConfirmed,
             known.roomID == from || known.roomID == to
-        else { return .rejected(.notFound("The alias does not stand for this room")) }
+        else { return .rejected(.notFound("The room alias does not point to this room")) }
         let fact = AliasConfirmed(alias: alias, roomID: to, creator: known.creator)
         return .append([.aliasConfirmed(fact)], .done)
     }

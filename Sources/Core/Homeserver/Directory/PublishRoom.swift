@@ -35,12 +35,18 @@ package struct PublishRoom: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard var head = try decider.head(roomID, members: [userID]) else {
-            return .rejected(.notFound("The room does not exist"))
+            return .rejected(.notFound("Room not found"))
         }
         let user = UserID(trusted: userID)
         guard head.membership(of: user) == .join,
             head.power?.permits(user, sending: "m.room.canonical_alias", isState: true) == true
-        else { return .rejected(.forbidden("You may not change this room's directory entry")) }
+        else {
+            return .rejected(
+                .forbidden(
+                    "You do not have permission to change this room's visibility in the room directory"
+                )
+            )
+        }
         head.isPublic = isPublic
         head.lastIndex = context.nextIndex
         decider.rooms[RoomID(trusted: roomID)] = head

@@ -24,7 +24,7 @@ package struct RemoveAlias: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.rows.alias(alias) != nil else {
-            return .rejected(.notFound("There is no such alias"))
+            return .rejected(.notFound("Room alias not found"))
         }
         return .append([.aliasRemoved(AliasRemoved(alias: alias))], .done)
     }

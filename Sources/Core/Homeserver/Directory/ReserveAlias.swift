@@ -47,7 +47,7 @@ package struct ReserveAlias: CommandPayload {
             return .rejected(
                 MatrixError(
                     confirm ? .unknown : .roomInUse,
-                    "The alias is taken",
+                    "Room alias already taken",
                     status: confirm ? 409 : 400
                 )
             )

@@ -102,7 +102,7 @@ extension Decider {
 extension MatrixError {
     fileprivate static let unreadableFactors = MatrixError(
         .unknown,
-        "What this account is opened by cannot be read here: its row is damaged, or of a newer release",
+        "Cannot read the authentication methods of this account. The data is corrupt or was written by a newer release. Contact your server administrator.",
         status: 500
     )
 }

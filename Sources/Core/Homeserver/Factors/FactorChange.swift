@@ -26,13 +26,15 @@ package enum FactorChange: Sendable, Hashable {
 
     /// Says why not, where it cannot be.
     func apply(to factors: inout Factors, at now: UInt64) -> MatrixError? {
-        let used = MatrixError.forbidden("This was used before, or is not of this account")
+        let used = MatrixError.forbidden(
+            "This credential has already been used or does not belong to this account"
+        )
         func full(_ count: Int, _ limit: Int, _ what: String) -> MatrixError? {
             count < limit
                 ? nil
                 : MatrixError(
                     .limitExceeded,
-                    "An account has at most \(limit) \(what): remove one first",
+                    "An account may have at most \(limit) \(what). Remove one first.",
                     status: 400
                 )
         }
@@ -47,7 +49,7 @@ package enum FactorChange: Sendable, Hashable {
                 return error
             }
             guard !factors.passkeys.contains(where: { $0.id == new.id }) else {
-                return .invalidParam("This passkey is set up already")
+                return .invalidParam("This passkey is already registered")
             }
             factors.passkeys.append(new)
         case .removePasskey(let id): factors.passkeys.removeAll { $0.id == id }

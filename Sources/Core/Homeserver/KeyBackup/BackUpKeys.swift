@@ -88,7 +88,7 @@ package struct BackUpKeys: CommandPayload {
                     // A full backup still takes better keys, and gives keys up.
                     guard count + added <= Self.countMax else {
                         return .rejected(
-                            .limitReached("A key backup has at most \(Self.countMax) keys")
+                            .limitReached("A key backup may contain at most \(Self.countMax) keys")
                         )
                     }
                 }
@@ -123,7 +123,7 @@ package struct BackUpKeys: CommandPayload {
         return .failure(
             MatrixError(
                 .wrongRoomKeysVersion,
-                "Keys go into the newest backup only",
+                "Wrong key backup version. Keys can be uploaded only to the current version.",
                 status: 403,
                 fields: [JSONValue.Member("current_version", .string("\(newest.version)"))]
             )

@@ -49,13 +49,13 @@ package struct SetKeyBackup: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.rows.account(userID)?.isDeactivated == false else {
-            return .rejected(.notFound("There is no such user"))
+            return .rejected(.notFound("User not found"))
         }
         let isNew = version == 0
         if isNew {
             guard try decider.rows.keyBackups(of: userID).count < Self.countMax else {
                 return .rejected(
-                    .limitReached("An account has at most \(Self.countMax) key backups")
+                    .limitReached("An account may have at most \(Self.countMax) key backups")
                 )
             }
         } else {
@@ -63,7 +63,7 @@ package struct SetKeyBackup: CommandPayload {
                 return .rejected(.noKeyBackup)
             }
             guard authData.isEmpty || row.algorithm == algorithm else {
-                return .rejected(.invalidParam("The algorithm of a backup never changes"))
+                return .rejected(.invalidParam("The algorithm of a key backup cannot be changed"))
             }
         }
         // After a restore no number comes again, which a client may remember from what is lost.
@@ -80,7 +80,7 @@ package struct SetKeyBackup: CommandPayload {
 }
 
 extension MatrixError {
-    package static let noKeyBackup = MatrixError.notFound("There is no such key backup")
+    package static let noKeyBackup = MatrixError.notFound("Key backup version not found")
 }
 
 /// A backup of message keys began, is described anew, or is gone.

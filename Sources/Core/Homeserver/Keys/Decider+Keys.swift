@@ -83,6 +83,8 @@ extension Decider {
 extension MatrixError {
     /// The record with the key of `what` was lost, and the loss accepted.
     static func keyLost(_ what: String) -> MatrixError {
-        .forbidden("The key of \(what) was lost with a damaged piece of the log")
+        .forbidden(
+            "The encryption key of \(what) was lost because of data corruption on the server. Contact your server administrator."
+        )
     }
 }

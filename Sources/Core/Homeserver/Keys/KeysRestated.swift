@@ -66,7 +66,7 @@ package struct KeysRestated: FactPayload {
             let first = try reader.varint()
             let end = try reader.varint()
             guard first <= end, end - first <= UInt64(EntryBody.factsMax) else {
-                throw .invalid("a run of destroyed keys that cannot be")
+                throw .invalid("invalid range of destroyed keys")
             }
             destroyed.append(first..<end)
         }

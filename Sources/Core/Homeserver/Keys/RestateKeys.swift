@@ -41,7 +41,13 @@ package struct RestateKeys: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard let wrapper = decider.keys.wrapper, wrapper.epoch.number == epoch else {
-            return .rejected(MatrixError(.unknown, "Another wrap epoch is in use", status: 409))
+            return .rejected(
+                MatrixError(
+                    .unknown,
+                    "Cannot re-wrap the keys because a different key epoch is active",
+                    status: 409
+                )
+            )
         }
         let state = try decider.rows.keyErasure()
         guard state.epoch == epoch else { return try begin(state, in: &decider, context) }
@@ -67,7 +73,7 @@ package struct RestateKeys: CommandPayload {
                 return .rejected(
                     MatrixError(
                         .unknown,
-                        "Key \(id) does not open, so none is given up",
+                        "Cannot decrypt key \(id), so the keys were not re-wrapped",
                         status: 503
                     )
                 )

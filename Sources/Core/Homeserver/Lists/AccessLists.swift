@@ -32,7 +32,7 @@ package struct ListScope: Sendable, Hashable {
     }
 
     /// `support at admin`. Its row goes by it.
-    package var name: String { "\(role?.name ?? "everybody") at \(listener?.name ?? "all")" }
+    package var name: String { "role=\(role?.name ?? "any") listener=\(listener?.name ?? "any")" }
 
     func encode(into writer: inout ByteWriter) {
         writer.u8(role?.rawValue ?? 0)
@@ -43,7 +43,7 @@ package struct ListScope: Sendable, Hashable {
         let (who, place) = (try reader.u8(), try reader.u8())
         self.init(role: Role(rawValue: who), listener: Listener(rawValue: place))
         guard role != nil || who == 0, listener != nil || place == 0 else {
-            throw .invalid("no such role or listener")
+            throw .invalid("unknown role or listener")
         }
     }
 }

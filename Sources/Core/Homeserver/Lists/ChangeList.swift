@@ -69,7 +69,9 @@ package struct ChangeList: CommandPayload {
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         scope = try ListScope(from: &reader)
-        guard let edit = Edit(rawValue: try reader.u8()) else { throw .invalid("no such edit") }
+        guard let edit = Edit(rawValue: try reader.u8()) else {
+            throw .invalid("unknown IP rule operation")
+        }
         self.edit = edit
         networks = try Networks(from: &reader)
         author = try reader.bool() ? try Origin(from: &reader) : nil
@@ -97,8 +99,8 @@ package struct ChangeList: CommandPayload {
         let (before, after) = (lists[scope], edited(lists[scope]))
         let holds =
             trial(of: after, among: lists, now: 0) == nil
-            ? "for good" : "a minute, unless confirmed"
-        return before.change(to: after) + [AuditDetail("holds", holds)]
+            ? "permanent" : "pending confirmation"
+        return before.change(to: after) + [AuditDetail("state", holds)]
     }
 
     /// Nil where its author still gets in.
@@ -120,14 +122,22 @@ package struct ChangeList: CommandPayload {
         {
             return .rejected(
                 .notFound(
-                    "The list of \(scope.name) does not name \(unknown): see `warbler access lists`"
+                    """
+                    The scope \"\(scope.name)\" has no rule for \(unknown). Run `warbler access \
+                    list` to see the rules.
+                    """
                 )
             )
         }
         let list = edited(before)
         guard list.count <= max(Self.networksMax, before.count) else {
             return .rejected(
-                .limitReached("A list names \(Self.networksMax) networks at most: name larger ones")
+                .limitReached(
+                    """
+                    A scope can contain at most \(Self.networksMax) networks. Combine them into \
+                    larger networks.
+                    """
+                )
             )
         }
         if let trial = trial(of: list, among: lists, now: context.wallMilliseconds) {
@@ -160,14 +170,22 @@ package struct ConfirmList: CommandPayload {
         guard let trial = lists.trial(at: context.wallMilliseconds) else {
             return .rejected(
                 .notFound(
-                    "No change waits: its minute is over, or another came after it. Make it again"
+                    """
+                    No change is pending confirmation. It was reverted after 60 seconds or \
+                    replaced by a later change. Repeat the change.
+                    """
                 )
             )
         }
         // The request may have been let in a moment before the trial began.
         guard origin.role == trial.role, origin.passes(lists, now: context.wallMilliseconds) else {
             return .rejected(
-                .forbidden("Confirm it as \(trial.role.name), from an address that it lets in")
+                .forbidden(
+                    """
+                    Confirm the change with the role \(trial.role.name), from an address that the \
+                    new rules allow.
+                    """
+                )
             )
         }
         return .append([.accessListSet(AccessListSet(trial.list))], .done)
@@ -186,6 +204,6 @@ extension AccessList {
     }
 
     fileprivate func change(to after: AccessList) -> [AuditDetail] {
-        [AuditDetail("list", scope.name)] + AuditDetail.change(from: summary, to: after.summary)
+        [AuditDetail("scope", scope.name)] + AuditDetail.change(from: summary, to: after.summary)
     }
 }

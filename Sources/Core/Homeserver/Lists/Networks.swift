@@ -59,7 +59,7 @@ package struct Network: Sendable, Hashable, Comparable, CustomStringConvertible 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         let bytes = Array(try reader.blob())
         guard let network = Network(bytes, prefixBits: Int(try reader.u8())) else {
-            throw .invalid("no network")
+            throw .invalid("invalid network")
         }
         self = network
     }

@@ -90,18 +90,22 @@ package struct StoreMedia: CommandPayload {
     ) -> MatrixError? {
         guard let row else { return isAwaited ? .noMedia : nil }
         guard isAwaited, row.userID == userID else {
-            return .forbidden("This ID was given to another user")
+            return .forbidden("This media ID was created by another user")
         }
         switch row.content {
         case .awaited(let until): return now < until ? nil : .noMedia
-        case .stored: return MatrixError(.cannotOverwriteMedia, "This was uploaded already")
+        case .stored:
+            return MatrixError(
+                .cannotOverwriteMedia,
+                "Content has already been uploaded for this media ID"
+            )
         }
     }
 }
 
 extension MatrixError {
-    package static let noMedia = MatrixError.notFound("There is no such file")
+    package static let noMedia = MatrixError.notFound("Media not found")
     package static let noMediaSpace = MatrixError.limitReached(
-        "You have uploaded as much as this server keeps for one person"
+        "You have reached your media storage quota on this server"
     )
 }

@@ -30,11 +30,17 @@ package struct ForgetRoom: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         switch try decider.rows.membership(userID, roomID)?.membership {
-        case nil: .rejected(.notFound("You have never been in this room"))
+        case nil: .rejected(.notFound("You have never been a member of this room"))
         case "leave", "ban":
             .append([.roomForgotten(RoomForgotten(userID: userID, roomID: roomID))], .done)
         default:
-            .rejected(MatrixError(.unknown, "Leave the room before you forget it", status: 400))
+            .rejected(
+                MatrixError(
+                    .unknown,
+                    "You must leave the room before you can forget it",
+                    status: 400
+                )
+            )
         }
     }
 }

@@ -50,7 +50,7 @@ package struct AdmitNode: CommandPayload {
         else {
             return .rejected(
                 .forbidden(
-                    "The join token is used, revoked or expired: make another with "
+                    "The join token has expired, was revoked or has already been used. Create a new token with "
                         + "warbler cluster add"
                 )
             )

@@ -60,16 +60,20 @@ package struct ChangeNode: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard decider.partition == .control, node != NodeID(0) else {
-            return .rejected(.notFound("There is no such node"))
+            return .rejected(.notFound("Node not found"))
         }
         let known = try decider.rows.node(node)
         let isGone = known?.standing.isGone == true
         guard isGone || change != .ringsDestroyed else {
-            return .rejected(.forbidden("Node \(node) was not removed"))
+            return .rejected(.forbidden("Node \(node) has not been removed from the cluster"))
         }
         // Its replicas' IDs may stand in messages that are still on their way.
         guard !isGone || change == .ringsDestroyed else {
-            return .rejected(.forbidden("Node \(node) was removed: join under another number"))
+            return .rejected(
+                .forbidden(
+                    "Node \(node) has been removed from the cluster. Join the machine again as a new node."
+                )
+            )
         }
         var fact = NodeChanged(
             node: node,
@@ -81,7 +85,9 @@ package struct ChangeNode: CommandPayload {
             // Nodes write it down, with spaces between.
             let text = description.name + description.address
             guard text.utf8.allSatisfy({ 0x21...0x7E ~= $0 }) else {
-                return .rejected(.invalidParam("A node's name and address have no spaces"))
+                return .rejected(
+                    .invalidParam("The name and address of a node must not contain spaces")
+                )
             }
             fact.description = description
         case .drain: fact.standing = .draining

@@ -39,20 +39,20 @@ package struct SetJoinToken: CommandPayload {
         let tokens = try decider.rows.joinTokens()
         guard let token else {
             guard tokens.contains(where: { $0.name == name }) else {
-                return .rejected(.notFound("There is no join token for a node called \(name)"))
+                return .rejected(.notFound("No join token exists for node \(name)"))
             }
             return .append([.joinTokenSet(JoinTokenSet(name: name, token: nil))], .done)
         }
         guard NodeName.isValid(name) else {
             return .rejected(
                 .invalidParam(
-                    "A node's name has 1 to \(NodeName.bytesMax) characters: letters a to z, dots, "
-                        + "dashes and digits, but not digits alone"
+                    "A node name must be 1 to \(NodeName.bytesMax) characters long, may contain only a-z, digits, "
+                        + "dots and hyphens, and must not consist only of digits"
                 )
             )
         }
         guard token.expiresAt <= context.wallMilliseconds + Self.lifetimeMax else {
-            return .rejected(.invalidParam("A join token lasts for two days at most"))
+            return .rejected(.invalidParam("A join token may be valid for at most two days"))
         }
         let isTaken = try decider.rows.nodes().contains {
             $0.row.description.name == name && !$0.row.standing.isGone
@@ -60,14 +60,14 @@ package struct SetJoinToken: CommandPayload {
         guard !isTaken else {
             return .rejected(
                 .invalidParam(
-                    "There is a node called \(name): remove it first, or take another name"
+                    "A node named \(name) already exists. Remove that node or choose another name."
                 )
             )
         }
         let others = tokens.filter { $0.name != name }
         let expired = others.filter { $0.token.expiresAt <= context.wallMilliseconds }
         guard others.count - expired.count < Self.openMax else {
-            return .rejected(.limitReached("Too many join tokens are open: revoke one of them"))
+            return .rejected(.limitReached("Too many unused join tokens exist. Revoke one first."))
         }
         return .append(
             expired.map { .joinTokenSet(JoinTokenSet(name: $0.name, token: nil)) }

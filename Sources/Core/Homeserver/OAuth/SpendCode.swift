@@ -41,7 +41,13 @@ package struct SpendCode: CommandPayload {
         let spent = try decider.rows.spentCodes(of: device.userID).alive(at: now)
         guard code.expiresAt > now, !spent.contains(code.name),
             try decider.passwordVersion(of: device.userID) == passwordVersion
-        else { return .rejected(.forbidden("The code is over or used up: log in again")) }
+        else {
+            return .rejected(
+                .forbidden(
+                    "The authorization code has expired or has already been used. Log in again."
+                )
+            )
+        }
         guard spent.count < Self.perUserMax else {
             return .rejected(.limitExceeded(retryAfterMilliseconds: 60_000))
         }

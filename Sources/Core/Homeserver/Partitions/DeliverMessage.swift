@@ -53,7 +53,12 @@ package struct DeliverMessage: CommandPayload {
         // Taken is not recorded: the entry may be under way, and may be lost yet.
         guard sequence > last else { return .repeated(.done, after: taken?.index ?? .zero) }
         guard after.map({ last >= $0 }) ?? true else {
-            return .rejected(MatrixError(.unknown, "A message before this one is missing"))
+            return .rejected(
+                MatrixError(
+                    .unknown,
+                    "An earlier message from the same partition has not been delivered yet"
+                )
+            )
         }
         var facts: [Fact] = [
             .outboxReceived(OutboxReceived(source: source.raw, sequence: sequence))

@@ -41,7 +41,7 @@ extension Decider {
             guard try placed(relation.eventID, in: head.roomID)?.isRelated == true else {
                 return nil
             }
-            let why = "A thread cannot begin with an event that relates to another"
+            let why = "Cannot start a thread from an event that has a relation"
             return .rejected(MatrixError(.unknown, why, status: 400))
         case Relation.annotation:
             guard
@@ -54,7 +54,9 @@ extension Decider {
             else { return nil }
             guard annotation.key.count <= Annotation.keyByteLimit else {
                 return .rejected(
-                    .tooLarge("A reaction key has at most \(Annotation.keyByteLimit) bytes")
+                    .tooLarge(
+                        "A reaction key must not be longer than \(Annotation.keyByteLimit) bytes"
+                    )
                 )
             }
             return try refusal(of: annotation, in: head)
@@ -65,7 +67,7 @@ extension Decider {
     /// Nobody says the same of an event twice.
     private mutating func refusal(of annotation: Annotation, in head: RoomHead) throws -> Refusal? {
         let duplicate = Refusal.rejected(
-            MatrixError(.duplicateAnnotation, "You have said the same of this event already")
+            MatrixError(.duplicateAnnotation, "You have already sent this reaction to this event")
         )
         // What was taken back a moment ago may still be in the rows.
         let redacted = Set(eventsUnderWay.values.compactMap(\.redacts))

@@ -48,7 +48,7 @@ package struct CloseReport: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard try decider.rows.report(roomID, eventID, userID)?.index == index else {
-            return .rejected(.notFound("There is no such report"))
+            return .rejected(.notFound("Report not found"))
         }
         let fact = ReportClosed(roomID: roomID, eventID: eventID, userID: userID)
         return .append([.reportClosed(fact)], .done)

@@ -61,7 +61,9 @@ package struct ReportContent: CommandPayload {
     ) throws -> Decision {
         if let unknown = try unknown(to: &decider) { return .rejected(.notFound(unknown)) }
         guard try hasSpace(in: decider.rows) else {
-            return .rejected(.limitReached("Too many reports of the same wait to be read"))
+            return .rejected(
+                .limitReached("Too many reports about this user or room are waiting for review")
+            )
         }
         var sealedReason: [UInt8] = []
         if !reason.isEmpty {
@@ -87,16 +89,16 @@ package struct ReportContent: CommandPayload {
     /// Why there is nothing to report, if there is not.
     private func unknown(to decider: inout Decider) throws -> String? {
         guard !OpenReport.isUser(roomID) else {
-            return try decider.rows.account(roomID) == nil ? "There is no such user here" : nil
+            return try decider.rows.account(roomID) == nil ? "User not found on this server" : nil
         }
         guard let room = try decider.head(roomID, members: [userID]) else {
-            return "The room does not exist"
+            return "Room not found"
         }
         guard !eventID.isEmpty else { return nil }
         let isKnown =
             try room.membership(of: UserID(trusted: userID)) == .join
             && decider.placed(eventID, in: roomID) != nil
-        return isKnown ? nil : "The event does not exist, or you are not joined to the room"
+        return isKnown ? nil : "Event not found, or you are not a member of the room"
     }
 
     private func hasSpace(in rows: StateReader) throws -> Bool {

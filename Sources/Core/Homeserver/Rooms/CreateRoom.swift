@@ -76,10 +76,10 @@ package struct CreateRoom: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         guard let first = events.first, first.type == "m.room.create" else {
-            return .rejected(.badJSON("A room begins with its create event"))
+            return .rejected(.badJSON("The first event of a room must be m.room.create"))
         }
         guard events.count < StreamPosition.eventsPerEntryMax else {
-            return .rejected(.invalidParam("Too many events for one room creation"))
+            return .rejected(.invalidParam("The room creation request contains too many events"))
         }
         var salt: [UInt8]?
         let roomID: String
@@ -88,7 +88,9 @@ package struct CreateRoom: CommandPayload {
         } else {
             do throws(EventError) {
                 guard let found = try findRoomID(first, in: &decider, context) else {
-                    return .rejected(MatrixError(.unknown, "No room ID found, try again"))
+                    return .rejected(
+                        MatrixError(.unknown, "Could not generate a room ID. Try again.")
+                    )
                 }
                 (roomID, salt) = found
             } catch {
@@ -96,7 +98,7 @@ package struct CreateRoom: CommandPayload {
             }
         }
         guard try decider.head(roomID) == nil else {
-            return .rejected(MatrixError(.roomInUse, "The room exists already"))
+            return .rejected(MatrixError(.roomInUse, "A room with this ID already exists"))
         }
         guard let keyID = try decider.takeKeyID() else { return .parked }
         if case .absent = decider.keys.key(keyID) { return .parked }

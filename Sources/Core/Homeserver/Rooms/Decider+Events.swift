@@ -271,7 +271,7 @@ extension Decider {
             }
         case .destroyed:
             if case .destroyed = keys.key(head.keyID) {
-                return .failure(.rejected(.forbidden("This room was erased")))
+                return .failure(.rejected(.forbidden("This room has been erased")))
             }
         // The sender was erased: what stays is what redaction keeps.
         case .found(let key):

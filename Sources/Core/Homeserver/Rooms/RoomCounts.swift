@@ -84,23 +84,29 @@ package struct RoomCounts: Hashable, Sendable {
         guard draft.type == "m.room.member" else {
             let isMore = before?.saysSomething != true && draft.content.count > emptyObjectCount
             if isMore, entries >= Self.entriesMax {
-                return .tooLarge("A room has at most \(Self.entriesMax) state events")
+                return .tooLarge("A room may have at most \(Self.entriesMax) state events")
             }
             guard new <= old || bytes - min(bytes, old) + new <= Self.bytesMax else {
-                return .tooLarge("A room's state has at most \(Self.bytesMax) bytes")
+                return .tooLarge(
+                    "The state of a room must not be larger than \(Self.bytesMax) bytes"
+                )
             }
             return nil
         }
         guard new <= Self.memberContentMax else {
-            return .tooLarge("A member event's content has at most \(Self.memberContentMax) bytes")
+            return .tooLarge(
+                "The content of a member event must not be larger than \(Self.memberContentMax) bytes"
+            )
         }
         if before == nil, key != sender, introduced >= Self.introducedMax + 10 * joined {
             return .limitReached(
-                "Too many people who never were in this room are invited or banned"
+                "This room has too many invited or banned users who have never joined it"
             )
         }
         guard new <= old || memberBytes + new <= Self.memberBytesMax + UInt64(people) << 10 else {
-            return .tooLarge("The room's member events are too large: make this one shorter")
+            return .tooLarge(
+                "The member events of this room have reached their total size limit. Send a smaller event."
+            )
         }
         return nil
     }

@@ -82,8 +82,8 @@ package struct SendEvent: CommandPayload {
             let isJoin = draft.type == "m.room.member"
             return .rejected(
                 isJoin
-                    ? .notFound("The room does not exist")
-                    : .forbidden("You are not joined to this room")
+                    ? .notFound("Room not found")
+                    : .forbidden("You are not a member of this room")
             )
         }
         switch try check(head, in: &decider) {
@@ -129,19 +129,21 @@ package struct SendEvent: CommandPayload {
     ) throws -> Check {
         // The authorization rules have exceptions to this rule for events that servers generate.
         guard head.membership(of: UserID(trusted: sender)) == .join || changesOnlyOwnMembership
-        else { return .refused(.forbidden("You are not joined to this room")) }
+        else { return .refused(.forbidden("You are not a member of this room")) }
         if let target = draft.redacts {
             guard let event = try decider.placed(target, in: roomID) else {
-                return .refused(.notFound("The event to redact is not in this room"))
+                return .refused(.notFound("The event to redact was not found in this room"))
             }
             guard
                 head.power?.permitsRedaction(
                     by: UserID(trusted: sender),
                     of: UserID(trusted: event.sender)
                 ) == true
-            else { return .refused(.forbidden("You may not redact this event")) }
+            else { return .refused(.forbidden("You do not have permission to redact this event")) }
             if event.slot == StateSlot("m.room.create"), !head.version.redactionSparesCreate {
-                return .refused(.forbidden("A room of this version needs its create event"))
+                return .refused(
+                    .forbidden("The m.room.create event cannot be redacted in this room version")
+                )
             }
         }
         // Up to room version 5, the rules accept this type from any user of the server in the state
@@ -158,7 +160,9 @@ package struct SendEvent: CommandPayload {
         guard draft.type == "m.room.member", let target = draft.stateKey else { return .allowed }
         let now = head.membership(of: UserID(trusted: target))
         if !requiredMemberships.isEmpty, !requiredMemberships.contains(now) {
-            return .refused(.forbidden("The user is not in a state that allows this: \(now.word)"))
+            return .refused(
+                .forbidden("This action is not allowed while the user's membership is \(now.word)")
+            )
         }
         if answersRoom, target == sender, now == .join,
             let content = try? JSONDocument(parsing: draft.content).root,

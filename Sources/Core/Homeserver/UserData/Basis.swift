@@ -6,7 +6,7 @@ extension MatrixError {
     /// lost nothing. Told from other refusals by its value, also between releases: it stays as it is.
     package static let changedMeanwhile = MatrixError(
         .unknown,
-        "This was changed at the same time from elsewhere, try again",
+        "Another request changed this data at the same time. Try again.",
         status: 409
     )
 }

@@ -90,7 +90,11 @@ package struct SetAccountData: CommandPayload {
             guard before != nil || usage.items < Self.itemsMax,
                 sealed.count <= before ?? 0
                     || Int(usage.bytes) - (before ?? 0) + sealed.count <= Self.bytesMax
-            else { return .rejected(.limitReached("This account has too much account data")) }
+            else {
+                return .rejected(
+                    .limitReached("This account has reached its storage limit for account data")
+                )
+            }
             let fact = AccountDataSet(userID: userID, roomID: roomID, type: type, sealed: sealed)
             decider.busy[item] = context.nextIndex
             return .append([.accountDataSet(fact)], .done)

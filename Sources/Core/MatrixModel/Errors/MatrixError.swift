@@ -76,7 +76,9 @@ extension MatrixError {
     package static func unknownToken(softLogout: Bool = false) -> MatrixError {
         MatrixError(
             .unknownToken,
-            softLogout ? "This token has ended: renew it, or log in again" : "Unknown access token",
+            softLogout
+                ? "The access token has expired. Refresh the token or log in again."
+                : "Unknown access token",
             fields: softLogout ? [JSONValue.Member("soft_logout", true)] : []
         )
     }
@@ -84,7 +86,7 @@ extension MatrixError {
     /// What was asked for is damaged and waits for the operator. Trying again at once is no use.
     package static let outOfService = MatrixError(
         .unknown,
-        "This part of the server is out of service until its operator has mended it",
+        "The data for this request is unavailable until it is repaired. Contact your server administrator.",
         status: 503,
         fields: [JSONValue.Member("retry_after_ms", 60_000)]
     )
@@ -99,14 +101,15 @@ extension MatrixError {
 
     /// Text that is no JSON is M_NOT_JSON; JSON that Matrix does not allow is M_BAD_JSON.
     package init(_ error: JSONError) {
+        let message = "Invalid JSON: \(error.description)"
         switch error {
-        case .tooLarge: self.init(.tooLarge, error.description)
+        case .tooLarge: self.init(.tooLarge, message)
         case .tooDeep, .tooManyValues, .duplicateKey, .notCanonical, .notAnObject, .loneSurrogate,
             .tooManyCombiningMarks:
-            self.init(.badJSON, error.description)
+            self.init(.badJSON, message)
         case .truncated, .unexpectedByte, .invalidUTF8, .controlCharacter, .invalidEscape,
             .invalidNumber, .trailingBytes:
-            self.init(.notJSON, error.description)
+            self.init(.notJSON, message)
         }
     }
 }

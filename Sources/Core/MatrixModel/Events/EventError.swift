@@ -27,7 +27,7 @@ extension MatrixError {
         switch error {
         case .tooLarge: self.init(.tooLarge, "The event is too large")
         case .fieldTooLong(let field):
-            self.init(.tooLarge, "\(field.rawValue) is longer than 255 bytes")
+            self.init(.tooLarge, "\(field.rawValue) must not be longer than 255 bytes")
         case .badContent(let reason): self.init(reason)
         case .outOfRange(let field), .tooManyEvents(let field):
             self.init(.badJSON, "Invalid \(field.rawValue)")

@@ -27,9 +27,9 @@ extension JSONError: CustomStringConvertible {
         switch self {
         case .tooLarge(let limit): "the JSON is longer than \(limit) bytes"
         case .tooDeep(let limit): "the JSON is nested deeper than \(limit) levels"
-        case .tooManyValues(let limit): "the JSON holds more than \(limit) values"
-        case .truncated: "the JSON ends too early"
-        case .unexpectedByte(let offset): "unexpected byte at \(offset)"
+        case .tooManyValues(let limit): "the JSON contains more than \(limit) values"
+        case .truncated: "unexpected end of JSON"
+        case .unexpectedByte(let offset): "unexpected character at byte \(offset)"
         case .invalidUTF8(let offset): "invalid UTF-8 at byte \(offset)"
         case .controlCharacter(let offset): "unescaped control character at byte \(offset)"
         case .invalidEscape(let offset): "invalid escape at byte \(offset)"
@@ -38,7 +38,7 @@ extension JSONError: CustomStringConvertible {
             "the string at byte \(offset) contains \(CombiningMarks.violation)"
         case .invalidNumber(let offset): "invalid number at byte \(offset)"
         case .duplicateKey(let offset): "duplicate key at byte \(offset)"
-        case .trailingBytes(let offset): "bytes after the end of the JSON, at \(offset)"
+        case .trailingBytes(let offset): "unexpected data after the JSON value at byte \(offset)"
         case .notCanonical(let offset):
             "the number at byte \(offset) is not an integer within ±(2^53-1)"
         case .notAnObject: "not a JSON object"

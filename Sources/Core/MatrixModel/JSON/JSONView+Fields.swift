@@ -50,7 +50,7 @@ extension JSONView {
         var texts: [String] = []
         for element in list {
             guard let text = element.string else {
-                throw .badJSON("\(name) must hold strings only")
+                throw .badJSON("\(name) must contain only strings")
             }
             texts.append(text)
         }
@@ -60,7 +60,7 @@ extension JSONView {
     /// This object as the content of an event.
     /// - Parameter isStrict: as the room's version has it.
     package func canonicalContent(strict isStrict: Bool = true) throws(MatrixError) -> [UInt8] {
-        guard isObject else { throw .badJSON("The content must be an object") }
+        guard isObject else { throw .badJSON("The event content must be a JSON object") }
         do throws(JSONError) {
             return try canonical(strict: isStrict)
         } catch {
@@ -79,7 +79,7 @@ extension MatrixError {
         code: MatrixErrorCode = .tooLarge
     ) throws(MatrixError) {
         guard text.utf8.count <= identifierBytesMax else {
-            throw MatrixError(code, "\(name()) has at most \(identifierBytesMax) bytes")
+            throw MatrixError(code, "\(name()) must not be longer than \(identifierBytesMax) bytes")
         }
     }
 }

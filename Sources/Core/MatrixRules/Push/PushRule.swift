@@ -72,11 +72,12 @@ package enum PushRuleError: Error, Hashable, Sendable {
 extension PushRuleError: CustomStringConvertible {
     package var description: String {
         switch self {
-        case .notFound: "The push rule was not found"
-        case .relativeRuleNotFound(let id): "before/after rule not found: \(id)"
+        case .notFound: "Push rule not found"
+        case .relativeRuleNotFound(let id):
+            "The push rule given in before or after was not found: \(id)"
         case .invalidRuleID: "The rule ID is invalid or reserved"
         case .malformed(let part): "The push rule's \(part) is missing or malformed"
-        case .tooManyRules(let limit): "There are already \(limit) push rules"
+        case .tooManyRules(let limit): "An account may have at most \(limit) push rules"
         }
     }
 }

@@ -90,10 +90,12 @@ extension ConfigurationChange {
 
     package init(decoding payload: [UInt8], kind: EntryKind) throws(DecodeError) {
         guard kind == .change || kind == .changeV2 else {
-            throw .invalid("an entry of another kind is no membership change")
+            throw .invalid("the log entry is not a membership change")
         }
         if payload.isEmpty {
-            guard kind == .changeV2 else { throw .invalid("a single change without a step") }
+            guard kind == .changeV2 else {
+                throw .invalid("a simple membership change has no step")
+            }
             self = .leaveJoint
             return
         }
@@ -114,11 +116,11 @@ extension ConfigurationChange {
             steps.append(Step(action, ReplicaID(try reader.varint())))
         }
         let context = Array(try reader.blob())
-        guard context.count <= 1 << 16 else { throw .invalid("the context is over 64 KiB") }
+        guard context.count <= 1 << 16 else { throw .invalid("the context is larger than 64 KiB") }
         try reader.expectEnd()
         let isSingle = kind == .change
         guard !isSingle || (count == 1 && transition == .auto) else {
-            throw .invalid("a single change has \(count) steps")
+            throw .invalid("a simple membership change has \(count) steps")
         }
         self.init(steps, transition: transition, context: context, isSingleStep: isSingle)
     }

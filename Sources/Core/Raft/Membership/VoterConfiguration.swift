@@ -47,18 +47,18 @@ package struct VoterConfiguration: Hashable, Sendable, CustomStringConvertible {
         for list in [voters, outgoingVoters, learners, nextLearners] {
             if list.contains(.none) { return "a member has no ID" }
             if zip(list, list.dropFirst()).contains(where: { $0 >= $1 }) {
-                return "a list of members is out of order"
+                return "a member list is not sorted"
             }
         }
-        if let id = learners.first(where: isVoter) { return "\(id) is a voter and a learner" }
+        if let id = learners.first(where: isVoter) { return "\(id) is both a voter and a learner" }
         if let id = nextLearners.first(where: { !outgoingVoters.contains($0) }) {
-            return "\(id) is to become a learner but is no outgoing voter"
+            return "\(id) is a pending learner but is not an outgoing voter"
         }
         if let id = nextLearners.first(where: { voters.contains($0) }) {
-            return "\(id) is to become a learner but is also an incoming voter"
+            return "\(id) is both a pending learner and an incoming voter"
         }
         if isJoint, voters.isEmpty { return "a joint configuration has no incoming voters" }
-        if !isJoint, autoLeave { return "only a joint configuration can be left" }
+        if !isJoint, autoLeave { return "auto-leave is set on a configuration that is not joint" }
         return nil
     }
 

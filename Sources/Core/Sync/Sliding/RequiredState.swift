@@ -122,10 +122,12 @@ extension RequiredState {
         var pairs: [(type: String, stateKey: String)] = []
         for pair in view.elements {
             guard let texts = pair.strings, texts.count == 2 else {
-                throw .badJSON("required_state must hold pairs of event type and state key")
+                throw .badJSON(
+                    "Each entry of required_state must be a pair of event type and state key"
+                )
             }
             guard texts.allSatisfy({ $0.utf8.count <= 255 }) else {
-                throw .badJSON("Event types and state keys have at most 255 bytes")
+                throw .badJSON("Event types and state keys must not be longer than 255 bytes")
             }
             pairs.append((texts[0], texts[1]))
         }

@@ -70,7 +70,7 @@ extension SlidingWishes {
         connection = try view.text("conn_id") ?? ""
         try MatrixError.checkKey(connection, "conn_id", code: .invalidParam)
         let tooMany = MatrixError.tooLarge(
-            "There are at most \(Self.listsMax) lists and \(Self.subscriptionsMax) subscriptions"
+            "A request may contain at most \(Self.listsMax) lists and \(Self.subscriptionsMax) room subscriptions"
         )
         var states = RequiredStates()
         if let wanted = try view.object("lists") {
@@ -84,7 +84,7 @@ extension SlidingWishes {
                 guard subscriptions.count < Self.subscriptionsMax else { throw tooMany }
                 try MatrixError.checkKey(
                     member.key,
-                    "A key of room_subscriptions",
+                    "A room ID in room_subscriptions",
                     code: .invalidParam
                 )
                 let detail = try Detail(parsing: member.value, &states)
@@ -123,7 +123,7 @@ private struct RequiredStates {
         bytes += text.count
         guard pairs <= Self.pairsMax, bytes <= Self.bytesMax else {
             throw .tooLarge(
-                "All different required_state of a request hold at most \(Self.pairsMax) pairs and \(Self.bytesMax) bytes"
+                "The distinct required_state values of a request may contain at most \(Self.pairsMax) pairs and \(Self.bytesMax) bytes in total"
             )
         }
         let state = try RequiredState(parsing: view)
@@ -134,9 +134,13 @@ private struct RequiredStates {
 
 extension SlidingWishes.Detail {
     fileprivate init(parsing view: JSONView, _ states: inout RequiredStates) throws(MatrixError) {
-        guard view.isObject else { throw .badJSON("Lists and subscriptions must be objects") }
+        guard view.isObject else {
+            throw .badJSON("Each list and room subscription must be a JSON object")
+        }
         let limit = try view.integer("timeline_limit") ?? 0
-        guard limit >= 0 else { throw .invalidParam("timeline_limit must be a number from 0") }
+        guard limit >= 0 else {
+            throw .invalidParam("timeline_limit must be a non-negative integer")
+        }
         self.init(
             required: try states.read(view.field("required_state")),
             timelineLimit: Int(min(limit, Int64(EventFilter.limitMax)))
@@ -157,14 +161,16 @@ extension SlidingWishes.List {
         for range in try view.list("ranges") ?? [] {
             let ends = range.elements.compactMap(\.integer)
             guard ends.count == 2, range.count == 2, ends[0] >= 0, ends[0] <= ends[1] else {
-                throw .invalidParam("ranges must hold pairs of a first and a last place")
+                throw .invalidParam(
+                    "Each entry of ranges must be a pair of start index and end index"
+                )
             }
             let end = Int64(SlidingWishes.placeEnd)
             ranges.append(Int(min(ends[0], end))...Int(min(ends[1], end)))
         }
         guard name.utf8.count <= identifierBytesMax, ranges.count <= SlidingWishes.rangesMax else {
             throw .tooLarge(
-                "A list's name has at most \(identifierBytesMax) bytes, and it \(SlidingWishes.rangesMax) ranges"
+                "A list may have a name of at most \(identifierBytesMax) bytes and at most \(SlidingWishes.rangesMax) ranges"
             )
         }
     }

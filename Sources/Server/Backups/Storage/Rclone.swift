@@ -79,7 +79,7 @@ package final class Rclone: Sendable {
         let (status, body) = try ask(running, command, arguments.json())
         let answer = try? AdminValue(parsing: body)
         guard status == 200, let answer else {
-            let why = answer?["error"]?.string ?? "rclone answered \(status)"
+            let why = answer?["error"]?.string ?? "rclone returned HTTP status \(status)"
             throw RcloneError(message: why)
         }
         return answer
@@ -91,7 +91,9 @@ package final class Rclone: Sendable {
         _ body: String
     ) throws -> (status: Int, body: [UInt8]) {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-        guard descriptor >= 0 else { throw RcloneError(message: "no socket is left") }
+        guard descriptor >= 0 else {
+            throw RcloneError(message: "cannot create a socket to connect to rclone")
+        }
         defer { close(descriptor) }
         // rclone has shorter time-outs towards the target.
         var patience = timeval(tv_sec: 600, tv_usec: 0)
@@ -103,7 +105,7 @@ package final class Rclone: Sendable {
             socklen_t(MemoryLayout<timeval>.size)
         )
         guard Self.connect(descriptor, to: process.port) else {
-            throw RcloneError(message: "rclone does not answer")
+            throw RcloneError(message: "rclone is not responding")
         }
         let key = encodeBase64(Array("warbler:\(process.password)".utf8))
         // Of version 1.0: the answer ends with the connection, and has no chunks.
@@ -120,14 +122,16 @@ package final class Rclone: Sendable {
             let count = left.withUnsafeBytes {
                 send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
             }
-            guard count > 0 else { throw RcloneError(message: "rclone hung up") }
+            guard count > 0 else {
+                throw RcloneError(message: "rclone closed the connection unexpectedly")
+            }
             left = left.dropFirst(count)
         }
         var answer: [UInt8] = []
         var buffer = [UInt8](repeating: 0, count: 65_536)
         while true {
             let count = recv(descriptor, &buffer, buffer.count, 0)
-            guard count >= 0 else { throw RcloneError(message: "rclone does not answer") }
+            guard count >= 0 else { throw RcloneError(message: "rclone is not responding") }
             if count == 0 { break }
             answer += buffer[..<count]
         }
@@ -135,7 +139,7 @@ package final class Rclone: Sendable {
         let text = String(decoding: answer.prefix(12), as: UTF8.self)
         guard let status = Int(text.suffix(3)),
             let head = answer.indices.first(where: { answer[$0...].starts(with: end) })
-        else { throw RcloneError(message: "rclone hung up") }
+        else { throw RcloneError(message: "rclone closed the connection unexpectedly") }
         return (status, Array(answer[(head + end.count)...]))
     }
 
@@ -184,7 +188,10 @@ package final class Rclone: Sendable {
         }
         isMade.wait()
         guard let pid = made.withLock({ $0 }) else {
-            throw RcloneError(message: "rclone is not installed: apt-get install rclone")
+            throw RcloneError(
+                message: "cannot run rclone; install the packages rclone and util-linux (for "
+                    + "setpriv)"
+            )
         }
         let process = Process(pid: pid, port: port, password: password)
         for _ in 0..<(Self.startSeconds * 20) {
@@ -193,13 +200,14 @@ package final class Rclone: Sendable {
             }
             guard kill(pid, 0) == 0 else {
                 throw RcloneError(
-                    message: "rclone did not start: is it installed? apt-get install rclone"
+                    message: "rclone exited during startup; check that rclone is installed "
+                        + "(`apt-get install rclone`)"
                 )
             }
             usleep(50_000)
         }
         kill(pid, SIGKILL)
-        throw RcloneError(message: "rclone did not start")
+        throw RcloneError(message: "rclone did not start within \(Self.startSeconds) seconds")
     }
 
     /// That nobody listens on.
@@ -215,7 +223,9 @@ package final class Rclone: Sendable {
                 bind(descriptor, $0, size) == 0 && getsockname(descriptor, $0, &size) == 0
             }
         }
-        guard isBound else { throw RcloneError(message: "no port is free") }
+        guard isBound else {
+            throw RcloneError(message: "no free TCP port is available on the loopback interface")
+        }
         return UInt16(bigEndian: address.sin_port)
     }
 

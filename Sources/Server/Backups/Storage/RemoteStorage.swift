@@ -63,7 +63,9 @@ package struct RemoteStorage: BackupStorage {
             "item"
         ]
         guard item?["Size"]?.integer == Int64(fileSize(file)) else {
-            throw ArchiveError.damaged("\(name) did not arrive whole")
+            throw ArchiveError.damaged(
+                "the upload of \(name) is incomplete: the remote object has the wrong size"
+            )
         }
     }
 

@@ -11,7 +11,7 @@ package final class Spool: Sendable {
         var template = Array("\(place)/warbler-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else {
             let why = String(cString: strerror(errno))
-            throw RcloneError(message: "no folder can be made in \(place): \(why)")
+            throw RcloneError(message: "cannot create a temporary directory in \(place): \(why)")
         }
         path = String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
     }

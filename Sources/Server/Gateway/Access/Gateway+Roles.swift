@@ -113,6 +113,9 @@ extension Gateway {
 
 extension MatrixError {
     package static let lastOwner = MatrixError.forbidden(
-        "This is the last owner: make somebody else one first, with `warbler role give NAME owner`"
+        """
+        This account is the last owner. First make another user an owner with `warbler role \
+        assign NAME owner`.
+        """
     )
 }

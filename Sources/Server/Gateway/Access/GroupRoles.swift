@@ -52,7 +52,7 @@ extension Gateway {
             let change = SetRole(holder, to: row)
             if role != holder.role {
                 let act = AuditAct(
-                    "role.groups",
+                    "role.sync",
                     subject: user,
                     details: [AuditDetail("provider", provider)]
                 )

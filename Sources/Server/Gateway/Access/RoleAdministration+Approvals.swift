@@ -35,7 +35,7 @@ extension RoleAdministration {
 
     package func askToErase(room roomID: String) async throws -> WaitingErasure {
         guard try await gateway.reading.latest([roomID]).room(roomID) != nil else {
-            throw MatrixError.notFound("There is no room \(roomID)")
+            throw MatrixError.notFound("Room \(roomID) does not exist.")
         }
         return try await ask(roomID)
     }
@@ -73,18 +73,26 @@ extension RoleAdministration {
         let asker = try await gateway.holder(row.asker).loggedInAnew
         let verdict = Access.decide(.desk(asker), row.action, on: subject)
         guard verdict.answer != .no else {
-            throw AccessRefusal(reason: "who asked for it may not any more: \(verdict.reason)")
+            throw AccessRefusal(
+                reason: "The requester no longer has permission for this erasure. \(verdict.reason)"
+            )
         }
         if actor == row.asker {
             let others = try await secondPeople(for: row)
             guard others.isEmpty else {
                 throw AccessRefusal(
                     reason:
-                        "you asked for it yourself: it takes a second person, one of \(others.joined(separator: ", "))"
+                        """
+                        You cannot approve your own request. Ask one of these approvers: \
+                        \(others.joined(separator: ", ")).
+                        """
                 )
             }
         } else if let own, let doubt = try await doubt(about: own, row) {
-            throw AccessRefusal(reason: "you are no second person to \(row.asker): \(doubt)")
+            throw AccessRefusal(
+                reason:
+                    "You are not an independent approver for requests by \(row.asker): \(doubt)."
+            )
         }
         try await advance(.approve, waiting.id, shown)
     }
@@ -136,7 +144,7 @@ extension RoleAdministration {
     }
 
     private func subject(of row: ErasureRow) async throws -> RoleHolder? {
-        row.action == .erasePeople ? try await gateway.holder(row.subject) : nil
+        row.action == .eraseUsers ? try await gateway.holder(row.subject) : nil
     }
 
     /// All who could ask for the same, if need be after a new login.

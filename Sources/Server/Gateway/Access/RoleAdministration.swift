@@ -47,9 +47,11 @@ package struct RoleAdministration: Sendable {
     package func give(_ role: Role?, to name: String) async throws -> RoleHolder {
         try await gateway.replacing {
             let subject = try await holder(named: name)
-            let own = try await require(.giveRoles, on: subject, giving: role ?? .owner).holder
+            let own = try await require(.assignRoles, on: subject, giving: role ?? .owner).holder
             guard subject.obstacle != .missing, subject.obstacle != .closed else {
-                throw MatrixError.notFound("There is no user \(subject.userID)")
+                throw MatrixError.notFound(
+                    "User \(subject.userID) does not exist or is deactivated."
+                )
             }
             var row = subject.row
             row.role = role ?? .person

@@ -26,7 +26,7 @@ extension Endpoint {
         if try body.text("type") == "m.login.application_service" {
             throw MatrixError(
                 .appserviceLoginUnsupported,
-                "There are no application services here",
+                "This server does not support application services",
                 status: 400
             )
         }
@@ -40,7 +40,7 @@ extension Endpoint {
         let account = try await call.gateway.account(user)
         // Taken names are told before anything is asked of the person. Who has a session may have taken it.
         guard account == nil || challenge.session != nil && account?.passwordVersion == 0 else {
-            throw MatrixError(.userInUse, "This user ID is taken")
+            throw MatrixError(.userInUse, "User ID already taken")
         }
         let network = call.request.remoteAddress.network.description
         if let password, account == nil {
@@ -62,7 +62,7 @@ extension Call {
     /// Asks for what registration asks for: nothing, or the registration token.
     fileprivate func registrationChallenge(_ body: JSONView) throws(MatrixError) -> Challenge {
         switch settings.registration {
-        case .closed: throw .forbidden("Registration is closed on this server")
+        case .closed: throw .forbidden("Registration is disabled on this server")
         case .open: try challenge([.dummy], body)
         case .token: try challenge([.registrationToken], body)
         }
@@ -76,7 +76,7 @@ extension Call {
         if case .token(let expected) = settings.registration {
             guard Self.isEqual(try auth.needText("token"), expected) else {
                 throw challenge.refuse(
-                    MatrixError(.unauthorized, "The registration token is not valid")
+                    MatrixError(.unauthorized, "Invalid registration token")
                 )
             }
         }
@@ -145,7 +145,7 @@ extension Call {
         guard let user = UserID(new: localpart.lowercased(), on: server) else {
             throw MatrixError(
                 .invalidUsername,
-                "A user name has only a-z, 0-9 and . _ = - / +"
+                "A username may contain only the characters a-z, 0-9 and . _ = - / +"
             )
         }
         return user.raw

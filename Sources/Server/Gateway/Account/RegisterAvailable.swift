@@ -15,11 +15,11 @@ extension Endpoint {
             throw MatrixError.missingParam("username")
         }
         if case .closed = call.settings.registration {
-            throw MatrixError.forbidden("Registration is closed on this server")
+            throw MatrixError.forbidden("Registration is disabled on this server")
         }
         let user = try call.newUser(name)
         guard try await call.gateway.account(user) == nil else {
-            throw MatrixError(.userInUse, "This user ID is taken")
+            throw MatrixError(.userInUse, "User ID already taken")
         }
         return Reply(["available": true])
     }

@@ -15,7 +15,7 @@ extension Endpoint {
             throw MatrixError.missingParam("token")
         }
         guard case .token(let expected) = call.settings.registration else {
-            throw MatrixError.forbidden("This server does not register by token")
+            throw MatrixError.forbidden("Registration with a token is not enabled on this server")
         }
         return Reply(["valid": .bool(Call.isEqual(token, expected))])
     }

@@ -19,7 +19,7 @@ extension AccountAdministration {
     ) async throws -> String {
         let user = try userID(name)
         guard try await gateway.account(user) == nil else {
-            throw MatrixError(.userInUse, "There is a user \(user) already")
+            throw MatrixError(.userInUse, "User \(user) already exists.")
         }
         return try await link(
             PersonalLink(
@@ -39,7 +39,9 @@ extension AccountAdministration {
     ///   nil if the server has no login page; the caller must then set a password.
     package func rescue(_ name: String, by maker: String? = nil) async throws -> String? {
         let account = try await find(name)
-        guard !account.isDeactivated else { throw MatrixError.notFound("This account is closed") }
+        guard !account.isDeactivated else {
+            throw MatrixError.notFound("This account is deactivated and cannot be recovered.")
+        }
         try await resetCredentials(of: account, passwordHash: "")
         gateway.tell(account.userID, .rescued)
         guard gateway.settings.oauth != nil else { return nil }
@@ -80,12 +82,12 @@ extension AccountAdministration {
             + (gateway.directory == nil ? [] : [ForeignIdentity.directory])
         guard !isLinked || providers.contains(provider) else {
             throw MatrixError.invalidParam(
-                "the configuration has no \(provider), but: "
-                    + (providers.isEmpty ? "none at all" : providers.joined(separator: ", "))
+                "The provider \(provider) is not configured. Configured providers: "
+                    + (providers.isEmpty ? "none" : providers.joined(separator: ", "))
             )
         }
         guard let person = ForeignPerson(subject: subject) else {
-            throw MatrixError.invalidParam("No provider knows anybody by such a subject")
+            throw MatrixError.invalidParam("The subject is not a valid OIDC or LDAP identifier.")
         }
         var identity = ForeignIdentity(provider: provider, subject: person.subject)
         if isLinked, identity.isOfDirectory { identity = try await known(identity) }
@@ -112,7 +114,10 @@ extension AccountAdministration {
             }
         } catch ForeignProblem.linked {
             throw MatrixError.invalidParam(
-                "They open another account here already: `warbler user unlink` takes that away"
+                """
+                This identity is already linked to another account. Remove that link with \
+                `warbler user unlink` first.
+                """
             )
         }
         return try await find(name)
@@ -124,11 +129,11 @@ extension AccountAdministration {
         do throws(LDAPFailure) {
             found = try await gateway.directory?.find(knownBy: identity.subject)
         } catch {
-            throw .unavailable("Nobody can be looked up: \(error)")
+            throw .unavailable("The LDAP lookup failed: \(error)")
         }
         guard let found else {
             throw .invalidParam(
-                "The directory has nobody with this identifier who passes `ldap.filter`"
+                "No LDAP entry with this identifier matches `ldap.filter`."
             )
         }
         return ForeignIdentity(found.person)
@@ -140,7 +145,10 @@ extension AccountAdministration {
     ) async throws -> String {
         guard let oauth = gateway.settings.oauth else {
             throw MatrixError.invalidParam(
-                "Links lead to the login page, which needs `server.public_base_url`: an https address"
+                """
+                Cannot create the link, because the server has no login page. Set \
+                `server.public_base_url` to an https URL.
+                """
             )
         }
         var link = link
@@ -152,6 +160,6 @@ extension AccountAdministration {
             until: gateway.time + milliseconds,
             nonce: gateway.node.random(Cipher.nonceCount)
         )
-        return oauth.issuer + "link?is=" + text
+        return oauth.issuer + "link?token=" + text
     }
 }

@@ -109,7 +109,7 @@ package struct AccountAdministration: Sendable {
     package func find(_ name: String) async throws -> AccountView {
         let user = try userID(name)
         guard let account = try await gateway.account(user) else {
-            throw MatrixError.notFound("There is no user \(user)")
+            throw MatrixError.notFound("User \(user) does not exist.")
         }
         return account
     }
@@ -124,17 +124,22 @@ package struct AccountAdministration: Sendable {
         let server = gateway.settings.serverName
         if name.hasPrefix("@") {
             guard let user = UserID(name), user.serverName == server else {
-                throw .invalidParam("\(name) is no user of \(server)")
+                throw .invalidParam("\(name) is not a valid user ID on \(server).")
             }
             guard !user.isSpeaker else {
-                throw .forbidden("This account is the server's own, and tells people about theirs")
+                throw .forbidden(
+                    "This account is reserved for server notices and cannot be managed."
+                )
             }
             return user.raw
         }
         guard let user = UserID(new: name.lowercased(), on: ServerName(trusted: server)) else {
             throw MatrixError(
                 .invalidUsername,
-                "\(name) cannot be a user name: use a-z, 0-9 and . _ = - / +"
+                """
+                \(name) is not a valid user name. Use only a-z, 0-9 and the characters . _ = - / \
+                +
+                """
             )
         }
         return user.raw

@@ -44,7 +44,9 @@ package struct MediaAdministration: Sendable {
         let prefix = "mxc://\(gateway.settings.serverName)/"
         guard let id = MediaID(uri.hasPrefix(prefix) ? String(uri.dropFirst(prefix.count)) : uri)
         else {
-            throw .invalidParam("\(uri) is no file of this server: it looks like \(prefix)…")
+            throw .invalidParam(
+                "\(uri) is not a content URI of this server. Use the form \(prefix)ID."
+            )
         }
         return id
     }

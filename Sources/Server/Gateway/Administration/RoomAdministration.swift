@@ -13,7 +13,7 @@ package struct RoomAdministration: Sendable {
     package func shred(_ roomID: String) async throws {
         let view = try await gateway.reading.latest([roomID])
         guard let room = try view.room(roomID) else {
-            throw MatrixError.notFound("There is no room \(roomID)")
+            throw MatrixError.notFound("Room \(roomID) does not exist.")
         }
         // Later nobody could read what they are.
         for (sender, files) in try view.mediaNamed(in: roomID) {

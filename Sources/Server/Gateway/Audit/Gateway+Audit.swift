@@ -64,7 +64,9 @@ extension Gateway {
         if let known = sealingMonth.withLock({ $0 }), fits(known) { return known }
         _ = try await perform(.beginMonth(BeginMonth(month)), in: .audit)
         guard let keys = try await reading.monthKeys(month), fits(keys) else {
-            throw MatrixError.unavailable("the record has no keys for this month yet")
+            throw MatrixError.unavailable(
+                "The audit log's encryption keys for this month are not available yet"
+            )
         }
         sealingMonth.withLock { $0 = keys }
         return keys
@@ -120,8 +122,8 @@ extension Call {
         // The last form can be sent again for hours, with nothing to prove.
         try gateway.limit(.loginPerAccount, guesser(of: "pages of \(person.userID)"))
         let details = [
-            AuditDetail("method", "page"),
-            AuditDetail("second_factor", String(person.hasSecondFactor)),
+            AuditDetail("method", "web"),
+            AuditDetail("mfa", String(person.hasSecondFactor)),
         ]
         let address = request.remoteAddress.description
         try await gateway.record(

@@ -54,14 +54,22 @@ extension Call {
         guard try key.needText("user_id") == user,
             try key.texts("usage")?.contains(usage) == true,
             try key.needObject("keys").count == 1, key.rawBytes.count <= vouchingBytesMax
-        else { throw .invalidParam("\(name) must be one key of this user, for \(usage)") }
+        else {
+            throw .invalidParam(
+                "\(name) must contain exactly one key that belongs to this user and has the usage \(usage)"
+            )
+        }
         let bytes: [UInt8]
         do throws(JSONError) { bytes = try key.canonical(omitting: ["unsigned"]) } catch {
             throw MatrixError(error)
         }
         guard let id = CrossSigningKeys.id(of: bytes), Base64.decode(id)?.count == 32,
             try key.needObject("keys")[KeySignature.name(id)] != nil
-        else { throw .invalidParam("\(name) must be an ed25519 key that goes by itself") }
+        else {
+            throw .invalidParam(
+                "\(name) must contain one Ed25519 key whose ID is ed25519:<public key>"
+            )
+        }
         return bytes
     }
 

@@ -12,18 +12,20 @@ extension Endpoint {
         // Before any is looked at: those that fail cost as well.
         guard body.members.reduce(0, { $0 + max(1, $1.value.count) }) <= AddSignatures.countMax
         else {
-            throw MatrixError.tooLarge("At most \(AddSignatures.countMax) signed keys at once")
+            throw MatrixError.tooLarge(
+                "A request may contain at most \(AddSignatures.countMax) signed keys"
+            )
         }
         var signatureCount = 0
         for user in body.members {
-            _ = try UserID.parse(user.key, in: "The body")
+            _ = try UserID.parse(user.key, in: "The request body")
             for object in user.value.members {
                 try MatrixError.checkKey(object.key, "A key ID")
                 signatureCount += object.value["signatures"]?[call.user]?.count ?? 0
             }
         }
         guard signatureCount <= signatureLimit else {
-            throw MatrixError.tooLarge("At most \(signatureLimit) signatures at once")
+            throw MatrixError.tooLarge("A request may contain at most \(signatureLimit) signatures")
         }
         let view = try await call.gateway.reading.latest(body.members.map(\.key) + [call.user])
         let signer = try Signer(call.user, view)
@@ -44,7 +46,9 @@ extension Endpoint {
             if !failed.isEmpty { failures.append(.init(user.key, .object(failed))) }
         }
         guard good.count <= AddSignatures.countMax else {
-            throw MatrixError.tooLarge("At most \(AddSignatures.countMax) signatures at once")
+            throw MatrixError.tooLarge(
+                "A request may contain at most \(AddSignatures.countMax) signatures"
+            )
         }
         if good.contains(where: { $0.target == call.user }) { try await call.payForSpread() }
         if !good.isEmpty {
@@ -81,7 +85,7 @@ private struct Signer {
         _ id: String
     ) throws(MatrixError) -> [KeySignature] {
         guard let stored = try stored(target, id) else {
-            throw .notFound("There are no such keys")
+            throw .notFound("The signed device or cross-signing key was not found")
         }
         var found: [KeySignature] = []
         for signature in object["signatures"]?[user]?.members ?? JSONView.emptyObject.members {
@@ -96,7 +100,7 @@ private struct Signer {
         guard !found.isEmpty else {
             throw MatrixError(
                 .invalidSignature,
-                "There is no good signature by a key that may make it",
+                "The key has no valid signature from a key that is allowed to sign it",
                 status: 400
             )
         }

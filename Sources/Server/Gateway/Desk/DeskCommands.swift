@@ -22,11 +22,11 @@ package final class DeskCommands: Sendable {
 
     private static let loggedOut = MatrixError(
         .unknownToken,
-        "Your login has ended: run `warbler login` again"
+        "Your login has expired or was revoked. Run `warbler login` again."
     )
     private static let busy = MatrixError(
         .limitExceeded,
-        "Too many commands are under way on this node: wait until one of them has ended"
+        "Too many remote commands are running on this node. Try again when one has finished."
     )
 
     private let gateway: Gateway

@@ -20,13 +20,16 @@ extension Endpoint {
             guard try OAuthFields(call.request.formItems).need("client_id") == "warbler" else {
                 throw OAuthRefusal(
                     .invalidClient,
-                    "This grant is for the command line `warbler` only"
+                    "The device authorization grant is available only to the Warbler CLI."
                 )
             }
             guard let issuer = call.settings.oauth?.issuer else {
                 throw OAuthRefusal(
                     .invalidRequest,
-                    "This server has no login page: it needs server.public_base_url, and OAuth switched on"
+                    """
+                    Remote login needs the login page. Set `server.public_base_url` and enable \
+                    OAuth.
+                    """
                 )
             }
             let codes = call.gateway.deviceGrant.codes(
@@ -50,14 +53,20 @@ extension Call {
         try admit(nil, at: .admin)
         let grant = gateway.deviceGrant
         guard let code = grant.userCode(of: try fields.need("device_code"), now: time) else {
-            throw OAuthRefusal(.expiredToken, "The code is over: run `warbler login` again")
+            throw OAuthRefusal(
+                .expiredToken,
+                "The login request has expired. Run `warbler login` again."
+            )
         }
         // The same for a wrong answer: nobody learns that their victim said yes.
         let pending = OAuthRefusal(
             .authorizationPending,
-            "That is not what the page answered, or not yet"
+            """
+            The confirmation code is incorrect, or the login is not yet authorised in the \
+            browser.
+            """
         )
-        guard let answer = fields["answer"].map(DeviceGrant.plain) else { throw pending }
+        guard let answer = fields["confirmation_code"].map(DeviceGrant.plain) else { throw pending }
         try gateway.take([
             .init(.loginPerAddress, request.remoteAddress.network.description),
             .init(.failedLogin, "desk \(code)"),
@@ -68,7 +77,10 @@ extension Call {
         let person = try await gateway.holder(approval.userID)
         try admit(person.role, at: .admin)
         guard person.role.isPrivileged, person.obstacle == nil else {
-            throw OAuthRefusal(.accessDenied, "This account may give no commands now: ask an owner")
+            throw OAuthRefusal(
+                .accessDenied,
+                "This account has no active administrative role. Contact an owner of the server."
+            )
         }
         let end = time + DeviceGrant.loginLifetime
         let token = grant.token(
@@ -113,7 +125,7 @@ extension Call {
             actor: person.userID,
             role: person.role.name,
             address: request.remoteAddress.description,
-            details: [AuditDetail("method", "warbler")]
+            details: [AuditDetail("method", "cli")]
         )
         let home = partition(of: person.userID)
         _ = try await AuditScope.recording(act) { [gateway] in

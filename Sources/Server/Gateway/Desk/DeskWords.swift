@@ -17,61 +17,62 @@ struct DeskWords: Sendable {
         switch language {
         case .english:
             DeskWords(
-                title: "Log in the command line",
-                code: "The code that your terminal shows",
+                title: "Sign in to the Warbler CLI",
+                code: "Code shown in your terminal",
                 wrongCode:
-                    "This code is wrong, over or used up. “warbler login” gives you another one.",
-                reason: "The command line “warbler” wants to look after this server in your name.",
-                question: "Let the command line in?",
+                    "This code is incorrect, has expired or has already been used. Run “warbler login” to get a new code.",
+                reason:
+                    "The Warbler command-line tool (CLI) is requesting permission to administer this server as you.",
+                question: "Authorise the Warbler CLI?",
                 whatItMay:
-                    "For eight hours it may do all that your role (%) may. It is no device of your chats.",
+                    "For 8 hours, the CLI will have all the permissions of your role (%). It will not appear in your list of devices.",
                 onlyIfYours:
-                    "Go on only if you have just typed “warbler login” yourself, and your terminal shows:",
+                    "Continue only if you just ran “warbler login” yourself and your terminal shows this code:",
                 elsewhere:
-                    "That terminal is in another network than this browser. If somebody sent you here, stop now.",
-                allow: "That is my terminal",
-                typeThis: "Type this into your terminal",
+                    "This request came from a different network than this browser. If someone sent you this link or code, select “Cancel”.",
+                allow: "Authorise",
+                typeThis: "Enter this confirmation code in your terminal",
                 tellNobody:
-                    "Tell it to nobody, and type it into no website: whoever asks for it wants to act in your name.",
+                    "Never share this code or enter it on a website. An attacker could use it to administer this server as you.",
                 noRole:
-                    "This account has no role that gives commands. Ask an owner of this server for one."
+                    "This account has no administrative role, so it cannot use the CLI. Ask a server owner to assign you a role."
             )
         case .german:
             DeskWords(
-                title: "Kommandozeile anmelden",
-                code: "Der Code, den Ihr Terminal zeigt",
+                title: "Bei der Warbler-CLI anmelden",
+                code: "Code aus Ihrem Terminal",
                 wrongCode:
-                    "Dieser Code ist falsch, abgelaufen oder verbraucht. „warbler login“ gibt Ihnen einen neuen.",
+                    "Dieser Code ist falsch, abgelaufen oder wurde bereits verwendet. Führen Sie „warbler login“ aus, um einen neuen Code zu erhalten.",
                 reason:
-                    "Die Kommandozeile „warbler“ möchte diesen Server in Ihrem Namen verwalten.",
-                question: "Die Kommandozeile hereinlassen?",
+                    "Das Warbler-Kommandozeilentool (CLI) möchte diesen Server in Ihrem Namen verwalten.",
+                question: "Warbler-CLI autorisieren?",
                 whatItMay:
-                    "Acht Stunden lang darf sie alles, was Ihre Rolle (%) darf. Sie ist kein Gerät Ihrer Chats.",
+                    "Die CLI erhält für 8 Stunden alle Berechtigungen Ihrer Rolle (%). Sie erscheint nicht in Ihrer Geräteliste.",
                 onlyIfYours:
-                    "Fahren Sie nur fort, wenn Sie eben selbst „warbler login“ eingegeben haben und Ihr Terminal dies zeigt:",
+                    "Fahren Sie nur fort, wenn Sie „warbler login“ gerade selbst ausgeführt haben und Ihr Terminal diesen Code anzeigt:",
                 elsewhere:
-                    "Dieses Terminal ist in einem anderen Netz als Ihr Browser. Hat Sie jemand hergeschickt, brechen Sie jetzt ab.",
-                allow: "Das ist mein Terminal",
-                typeThis: "Geben Sie dies in Ihr Terminal ein",
+                    "Diese Anfrage stammt aus einem anderen Netzwerk als dieser Browser. Wenn Ihnen jemand diesen Link oder Code geschickt hat, wählen Sie „Abbrechen“.",
+                allow: "Autorisieren",
+                typeThis: "Bestätigungscode im Terminal eingeben",
                 tellNobody:
-                    "Sagen Sie es niemandem und geben Sie es auf keiner Website ein: Wer danach fragt, will in Ihrem Namen handeln.",
+                    "Geben Sie diesen Code niemals weiter und geben Sie ihn auf keiner Website ein. Ein Angreifer könnte damit diesen Server in Ihrem Namen verwalten.",
                 noRole:
-                    "Dieses Konto hat keine Rolle, die Befehle geben darf. Bitten Sie die Eigentümer dieses Servers um eine."
+                    "Dieses Konto hat keine Administrationsrolle und kann die CLI daher nicht verwenden. Bitten Sie einen Eigentümer des Servers, Ihnen eine Rolle zuzuweisen."
             )
         case .chinese:
             DeskWords(
-                title: "登录命令行",
-                code: "您的终端显示的代码",
-                wrongCode: "此代码有误、已过期或已被使用。请运行“warbler login”获取新代码。",
-                reason: "命令行“warbler”请求以您的名义管理此服务器。",
-                question: "允许命令行登录吗？",
-                whatItMay: "在八小时内，它可以执行您的角色（%）允许的所有操作。它不是您的聊天设备。",
-                onlyIfYours: "仅当您刚刚亲自输入了“warbler login”，且终端显示以下代码时才继续：",
-                elsewhere: "该终端与此浏览器不在同一网络。如果是别人让您打开此页面，请立即停止。",
-                allow: "这是我的终端",
-                typeThis: "请在您的终端中输入以下内容",
-                tellNobody: "不要告诉任何人，也不要在任何网站上输入：索要它的人是想冒用您的名义。",
-                noRole: "此账户没有可以执行命令的角色。请向此服务器的所有者申请。"
+                title: "登录 Warbler 命令行工具",
+                code: "终端中显示的代码",
+                wrongCode: "此代码不正确、已过期或已被使用。请运行“warbler login”获取新代码。",
+                reason: "Warbler 命令行工具请求以您的身份管理此服务器。",
+                question: "授权命令行工具？",
+                whatItMay: "命令行工具将在 8 小时内拥有您的角色（%）的全部权限。它不会出现在您的设备列表中。",
+                onlyIfYours: "请确认您刚刚亲自运行了“warbler login”，且终端显示的代码与下方一致，再继续：",
+                elsewhere: "此请求来自与当前浏览器不同的网络。如果此链接或代码是他人发给您的，请选择“取消”。",
+                allow: "授权",
+                typeThis: "在终端中输入此确认码",
+                tellNobody: "切勿将此确认码告诉他人或在任何网站上输入。攻击者可能利用它以您的身份管理此服务器。",
+                noRole: "此账户没有管理角色，无法使用命令行工具。请联系服务器所有者为您分配角色。"
             )
         }
     }

@@ -38,7 +38,7 @@ extension Call {
             var wishes: [ClaimKeys.Wish] = []
             for device in user.value.members {
                 guard let algorithm = device.value.string else {
-                    throw .badJSON("one_time_keys must name an algorithm for each device")
+                    throw .badJSON("one_time_keys must specify an algorithm for each device")
                 }
                 try MatrixError.checkKey(algorithm, "An algorithm name")
                 let deviceID = try DeviceID.parse(device.key, in: "one_time_keys")
@@ -46,7 +46,7 @@ extension Call {
             }
             count += wishes.count
             guard wishes.count <= SendToDevice.messagesMax, count <= devicesMax else {
-                throw .tooLarge("At most \(devicesMax) devices at once")
+                throw .tooLarge("A request may specify at most \(devicesMax) devices")
             }
             guard !wishes.isEmpty else { continue }
             commands.append(ClaimKeys(userID: owner.raw, wishes: wishes, claimant: self.user))

@@ -21,10 +21,12 @@ extension Endpoint {
         let name = try body.text("initial_device_display_name") ?? "Dehydrated device"
         let data = Array(try body.needObject("device_data").rawBytes)
         guard DeviceID(id) != nil, name.utf8.count <= NewDevice.nameBytesMax else {
-            throw MatrixError.invalidParam("A device ID has 1 to 255 bytes, and a name 256")
+            throw MatrixError.invalidParam(
+                "device_id must be 1 to 255 bytes long, and initial_device_display_name at most 256 bytes"
+            )
         }
         guard data.count <= dataBytesMax else {
-            throw MatrixError.tooLarge("device_data has at most \(dataBytesMax) bytes")
+            throw MatrixError.tooLarge("device_data must not be larger than \(dataBytesMax) bytes")
         }
         let command = SetDehydratedDevice(
             userID: call.user,
@@ -74,10 +76,12 @@ extension Endpoint {
     ) { call in
         let token = try call.optionalBody().text("next_batch")
         guard let since = token.map({ UInt64($0) }) ?? 0 else {
-            throw MatrixError.invalidParam("next_batch is no token of this device")
+            throw MatrixError.invalidParam(
+                "Invalid next_batch parameter: not a pagination token for this device"
+            )
         }
         guard try await call.dehydratedDevice().id == call.path("deviceId") else {
-            throw MatrixError.forbidden("This is not the dehydrated device")
+            throw MatrixError.forbidden("The device ID does not match your dehydrated device")
         }
         let (messages, last) = try await call.latest(call.user)
             .messages(to: call.path("deviceId"), of: call.user, after: StreamPosition(since))
@@ -100,7 +104,7 @@ extension Endpoint {
 extension Call {
     fileprivate func dehydratedDevice() async throws -> (id: String, data: [UInt8]) {
         guard let found = try await latest(user).dehydratedDevice(of: user) else {
-            throw MatrixError.notFound("There is no dehydrated device")
+            throw MatrixError.notFound("Dehydrated device not found")
         }
         return found
     }

@@ -10,12 +10,14 @@ extension Endpoint {
         let wanted = try call.body().needObject("device_keys")
         // Bots ask for all members of a room at once.
         guard wanted.count <= 10_000 else {
-            throw MatrixError.tooLarge("At most 10,000 users at once")
+            throw MatrixError.tooLarge("A request may specify at most 10,000 users")
         }
         var users: [(id: String, devices: [String])] = []
         for member in wanted.members {
             guard let devices = member.value.strings ?? (member.value.isNull ? [] : nil) else {
-                throw MatrixError.badJSON("device_keys must hold lists of device IDs")
+                throw MatrixError.badJSON(
+                    "device_keys must map each user ID to a list of device IDs"
+                )
             }
             // Clients pass along member lists unchecked, so one malformed ID must not fail the query.
             guard let user = UserID(member.key) else { continue }

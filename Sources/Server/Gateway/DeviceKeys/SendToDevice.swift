@@ -11,7 +11,7 @@ extension Endpoint {
         body: .toDevice
     ) { call in
         let type = call.path("eventType")
-        try MatrixError.checkKey(type, "A message's type")
+        try MatrixError.checkKey(type, "The event type")
         let transaction = try call.transactionID()
         let body = try call.body(bytesMax: call.settings.limits.toDeviceBodyBytes)
         let messages = try call.messages(of: type, try body.needObject("messages"))
@@ -41,11 +41,13 @@ extension Call {
             var messages: [SendToDevice.Message] = []
             for device in target.value.members {
                 guard device.value.isObject else {
-                    throw .badJSON("messages must hold an object for each device")
+                    throw .badJSON("messages must contain a JSON object for each device")
                 }
                 // It could never be told.
                 guard device.value.rawBytes.count <= PDU.bytesMax else {
-                    throw .tooLarge("A message to a device has at most \(PDU.bytesMax) bytes")
+                    throw .tooLarge(
+                        "A to-device message must not be larger than \(PDU.bytesMax) bytes"
+                    )
                 }
                 messages.append(
                     SendToDevice.Message(
@@ -56,7 +58,7 @@ extension Call {
             }
             count += messages.count
             guard messages.count <= SendToDevice.messagesMax, count <= devicesMax else {
-                throw .tooLarge("At most \(devicesMax) devices at once")
+                throw .tooLarge("A request may specify at most \(devicesMax) devices")
             }
             guard !messages.isEmpty else { continue }
             commands.append(

@@ -28,7 +28,7 @@ extension Endpoint {
             let answer = try await call.perform(.uploadKeys(command), in: call.session.partition)
             if case .text(let name) = answer {
                 throw MatrixError.invalidParam(
-                    "There is another one-time key \(name); the others were taken"
+                    "One-time key \(name) already exists with a different value. The other keys were stored."
                 )
             }
         }
@@ -54,11 +54,13 @@ extension Call {
         guard try keys.needText("user_id") == user,
             try keys.needText("device_id") == device
         else {
-            throw .invalidParam("device_keys must be those of this user and this device")
+            throw .invalidParam(
+                "The user_id and device_id in device_keys must match the logged-in user and device"
+            )
         }
         _ = try keys.needObject("keys")
         guard keys.rawBytes.count <= identityBytesMax else {
-            throw .tooLarge("device_keys has at most \(identityBytesMax) bytes")
+            throw .tooLarge("device_keys must not be larger than \(identityBytesMax) bytes")
         }
         do throws(JSONError) {
             return try keys.canonical(omitting: ["unsigned"])
@@ -73,7 +75,7 @@ extension JSONView {
     func fallbackKeys() throws(MatrixError) -> [NamedKey] {
         let keys = try namedKeys("fallback_keys") + namedKeys("org.matrix.msc2732.fallback_keys")
         guard keys.count <= 2 * UploadKeys.algorithmsMax else {
-            throw .tooLarge("There is one fallback key for each algorithm")
+            throw .tooLarge("A device may have only one fallback key per algorithm")
         }
         return keys
     }
@@ -82,19 +84,19 @@ extension JSONView {
     func namedKeys(_ name: StaticString) throws(MatrixError) -> [NamedKey] {
         guard let keys = try object(name) else { return [] }
         guard keys.count <= UploadKeys.oneTimeMax else {
-            throw .tooLarge("\(name) holds at most \(UploadKeys.oneTimeMax) keys")
+            throw .tooLarge("\(name) may contain at most \(UploadKeys.oneTimeMax) keys")
         }
         var found: [NamedKey] = []
         for member in keys.members {
             let key = member.key
-            try MatrixError.checkKey(key, "A key's name")
+            try MatrixError.checkKey(key, "A key ID")
             guard key.utf8.contains(UInt8(ascii: ":")),
                 member.value.isObject || member.value.string != nil
             else {
-                throw .invalidParam("\(name) must hold keys by \"algorithm:id\"")
+                throw .invalidParam("Each key ID in \(name) must have the form \"algorithm:id\"")
             }
             guard member.value.rawBytes.count <= keyBytesMax else {
-                throw .tooLarge("A key has at most \(keyBytesMax) bytes")
+                throw .tooLarge("A key must not be larger than \(keyBytesMax) bytes")
             }
             do throws(JSONError) {
                 found.append(NamedKey(name: key, content: try member.value.canonical()))

@@ -12,7 +12,7 @@ extension Endpoint {
             throw MatrixError.missingParam("devices")
         }
         guard devices.count <= 1_000 else {
-            throw MatrixError.invalidParam("At most 1,000 devices at once")
+            throw MatrixError.invalidParam("A request may delete at most 1,000 devices")
         }
         let unique = Set(try devices.map { try DeviceID.parse($0, in: "devices") })
         let account = try await call.confirm(body)

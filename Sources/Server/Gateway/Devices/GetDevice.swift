@@ -8,7 +8,7 @@ import Reading
 extension Endpoint {
     static let getDevice = Endpoint(.get, "/devices/{deviceId}") { call in
         guard let device = try await call.ownAccount().device(call.path("deviceId")) else {
-            throw MatrixError.notFound("There is no such device")
+            throw MatrixError.notFound("Device not found")
         }
         return Reply(call.describe(device))
     }

@@ -13,13 +13,13 @@ extension Endpoint {
         guard let name else {
             // Nothing to change, but the device must be there.
             guard try await call.ownAccount().device(device) != nil else {
-                throw MatrixError.notFound("There is no such device")
+                throw MatrixError.notFound("Device not found")
             }
             return .empty
         }
         guard name.utf8.count <= NewDevice.nameBytesMax else {
             throw MatrixError.tooLarge(
-                "A device's name has at most \(NewDevice.nameBytesMax) bytes"
+                "A device display name must not be longer than \(NewDevice.nameBytesMax) bytes"
             )
         }
         try await call.perform(

@@ -15,12 +15,12 @@ extension Endpoint {
     ) { call in
         let alias = try call.localAlias()
         guard let known = try await call.latest(alias).alias(alias) else {
-            throw MatrixError.notFound("There is no such alias")
+            throw MatrixError.notFound("Room alias not found")
         }
         let isOwn = try await call.mayDeleteAsCreator(known.creator, in: known.roomID)
         let isRoomsOwn = try await call.mayManageAliases(of: known.roomID)
         guard isOwn || isRoomsOwn else {
-            throw MatrixError.forbidden("You may not delete this alias")
+            throw MatrixError.forbidden("You do not have permission to delete this room alias")
         }
         // While it still points there: a retry finds it.
         if isRoomsOwn { try await call.withdraw(alias, from: known.roomID) }

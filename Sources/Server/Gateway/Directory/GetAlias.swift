@@ -19,7 +19,7 @@ extension Endpoint {
 extension Call {
     func alias() throws(MatrixError) -> String {
         let text = path("roomAlias")
-        guard RoomAlias(text) != nil else { throw .invalidParam("This is no room alias") }
+        guard RoomAlias(text) != nil else { throw .invalidParam("Invalid room alias") }
         return text
     }
 
@@ -27,7 +27,7 @@ extension Call {
     func localAlias() throws(MatrixError) -> String {
         let alias = try alias()
         guard RoomAlias(trusted: alias).serverName == settings.serverName else {
-            throw .invalidParam("This alias belongs to another server")
+            throw .invalidParam("This room alias belongs to another server")
         }
         return alias
     }

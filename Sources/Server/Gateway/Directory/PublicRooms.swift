@@ -31,7 +31,9 @@ extension Call {
         server: String?
     ) async throws -> Reply {
         guard server == nil || server == settings.serverName else {
-            throw MatrixError.notFound("This server knows of no rooms elsewhere")
+            throw MatrixError.notFound(
+                "Cannot list the rooms of another server because this server does not support federation"
+            )
         }
         return Reply(try await gateway.reading.latestOfAll().publicRooms(request))
     }

@@ -10,7 +10,7 @@ extension Endpoint {
         let term = try body.needText("search_term")
         let limit = try body.integer("limit")
         guard limit ?? 1 > 0 else {
-            throw MatrixError.invalidParam("limit must be a number from 1")
+            throw MatrixError.invalidParam("limit must be a positive integer")
         }
         return Reply(
             try await call.gateway.reading.latestOfAll()
@@ -27,7 +27,7 @@ extension Endpoint {
             throw MatrixError.missingParam("user_id")
         }
         guard UserID(other) != nil, other != call.user else {
-            throw MatrixError.invalidParam("user_id must be another user's ID")
+            throw MatrixError.invalidParam("user_id must be the ID of another user")
         }
         return Reply(
             try await call.latest(call.user, other)

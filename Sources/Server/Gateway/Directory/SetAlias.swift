@@ -11,7 +11,7 @@ extension Endpoint {
         let alias = try call.localAlias()
         let roomID = try call.body().needText("room_id")
         guard RoomID(roomID) != nil else {
-            throw MatrixError.invalidParam("room_id is not a room ID")
+            throw MatrixError.invalidParam("room_id is not a valid room ID")
         }
         guard try await call.room(roomID).membership(of: call.user) == .join else {
             throw MatrixError.forbidden("You are not in this room")

@@ -11,7 +11,7 @@ extension Endpoint {
         by: .anyone
     ) { call in
         guard let url = call.settings.publicBaseURL else {
-            throw MatrixError.notFound("This server has no public address")
+            throw MatrixError.notFound("This server has no public base URL configured")
         }
         var answer: JSONValue = ["m.homeserver": ["base_url": .string(url)]]
         if let calls = call.settings.callsURL {

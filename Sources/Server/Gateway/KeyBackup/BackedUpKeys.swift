@@ -40,7 +40,7 @@ extension Endpoint {
     static let getKey = Endpoint(.get, "/room_keys/keys/{roomId}/{sessionId}") { call in
         let (view, version) = try await call.keyBackup()
         guard let key = try view.backedUpKey(of: call.user, version, call.keyID) else {
-            throw MatrixError.notFound("There is no such key in the backup")
+            throw MatrixError.notFound("Room key not found in the key backup")
         }
         return Reply(key)
     }
@@ -110,7 +110,7 @@ extension Call {
         else { throw .missingParam("first_message_index, forwarded_count or is_verified") }
         let data = Array(try key.needObject("session_data").rawBytes)
         guard data.count <= dataBytesMax else {
-            throw .tooLarge("session_data has at most \(dataBytesMax) bytes")
+            throw .tooLarge("session_data must not be larger than \(dataBytesMax) bytes")
         }
         return BackUpKeys.Key(
             id: id,

@@ -24,7 +24,9 @@ extension Endpoint {
         let version = try call.version(call.path("version"))
         let body = try call.body()
         guard try body.text("version").map({ $0 == call.path("version") }) ?? true else {
-            throw MatrixError.invalidParam("version must be that of the path")
+            throw MatrixError.invalidParam(
+                "version in the request body must match the version in the path"
+            )
         }
         _ = try await call.setKeyBackup(version, body)
         return .empty
@@ -57,7 +59,7 @@ extension Call {
         try MatrixError.checkKey(algorithm, "algorithm")
         let authData = Array(try body.needObject("auth_data").rawBytes)
         guard authData.count <= PDU.bytesMax else {
-            throw MatrixError.tooLarge("auth_data has at most \(PDU.bytesMax) bytes")
+            throw MatrixError.tooLarge("auth_data must not be larger than \(PDU.bytesMax) bytes")
         }
         let command = SetKeyBackup(
             userID: user,

@@ -38,7 +38,9 @@ extension Call {
         let id = try mediaID()
         let reading = gateway.reading
         let wanted = request.query("timeout_ms").map { UInt64($0) } ?? waitMilliseconds
-        guard let wanted else { throw MatrixError.invalidParam("timeout_ms is no number") }
+        guard let wanted else {
+            throw MatrixError.invalidParam("timeout_ms must be a non-negative integer")
+        }
         let view = try await gateway.mediaNews.first(
             about: id.text,
             for: user,
@@ -52,7 +54,7 @@ extension Call {
             return view
         }
         guard let view else {
-            throw MatrixError(.notYetUploaded, "This file was not uploaded yet", status: 504)
+            throw MatrixError(.notYetUploaded, "The media has not been uploaded yet", status: 504)
         }
         return (id, view)
     }
@@ -77,7 +79,11 @@ extension Call {
             return HTTPResponse(status: 206, headers: headers, source: source(file, range, view))
         case .nowhere:
             var response = gateway.response(
-                to: MatrixError(.invalidParam, "There are \(file.size) bytes", status: 416)
+                to: MatrixError(
+                    .invalidParam,
+                    "The requested range is not satisfiable. The file is \(file.size) bytes long.",
+                    status: 416
+                )
             )
             response.headers.append(HTTPHeader("Content-Range", "bytes */\(file.size)"))
             return response
@@ -90,7 +96,7 @@ extension Call {
         } catch {
             // Whoever asks again may find it: another node may be back.
             gateway.note(error, request.template)
-            throw .unavailable("This file cannot be read now")
+            throw .unavailable("The media is temporarily unavailable. Try again later.")
         }
     }
 

@@ -25,7 +25,7 @@ extension Call {
         }
         let method = request.query("method") ?? "scale"
         guard ["crop", "scale"].contains(method) else {
-            throw MatrixError.invalidParam("method is crop or scale")
+            throw MatrixError.invalidParam("method must be crop or scale")
         }
         let size = ThumbnailSize.fitting(
             width: try side("width"),
@@ -48,7 +48,7 @@ extension Call {
             case .noPicture:
                 throw MatrixError(
                     .unknown,
-                    "This is no picture that can be made small",
+                    "Cannot create a thumbnail: the file is not a supported image.",
                     status: 400
                 )
             case .tooLarge:

@@ -103,7 +103,7 @@ extension Call {
         let name = request.query("filename") ?? ""
         guard type.utf8.count <= textBytesMax, name.utf8.count <= textBytesMax else {
             throw MatrixError.invalidParam(
-                "A type or a file name has at most \(textBytesMax) bytes"
+                "The content type and the file name must not be longer than \(textBytesMax) bytes each"
             )
         }
         // The partition has the last word; until it is asked, this spares disks what it would refuse.

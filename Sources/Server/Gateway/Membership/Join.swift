@@ -62,7 +62,7 @@ extension Call {
         if let any { return any.raw }
         throw MatrixError(
             .unableToGrantJoin,
-            "Nobody in the room here may let others in"
+            "Cannot join the room because no member on this server has permission to invite users"
         )
     }
 

@@ -43,7 +43,7 @@ extension Call {
     /// `user_id` and `reason` of a body that is about somebody.
     func target(_ body: JSONView) throws(MatrixError) -> (user: String, reason: String?) {
         let text = try body.needText("user_id")
-        guard UserID(text) != nil else { throw .invalidParam("user_id is no user ID") }
+        guard UserID(text) != nil else { throw .invalidParam("user_id is not a valid user ID") }
         return (text, try body.text("reason"))
     }
 }

@@ -13,7 +13,9 @@ extension Endpoint {
         let roomID = try call.roomID()
         guard let text = call.request.query("ts") else { throw MatrixError.missingParam("ts") }
         guard let milliseconds = UInt64(text) else {
-            throw MatrixError.invalidParam("ts must be in milliseconds since 1970")
+            throw MatrixError.invalidParam(
+                "ts must be a timestamp in milliseconds since the Unix epoch"
+            )
         }
         let isForward: Bool
         switch call.request.query("dir") {

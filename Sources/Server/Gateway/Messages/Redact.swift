@@ -13,7 +13,7 @@ extension Endpoint {
             call.send(responder) { () throws(MatrixError) in
                 let target = call.path("eventId")
                 guard EventID(target) != nil else {
-                    throw .invalidParam("This is not an event ID")
+                    throw .invalidParam("Invalid event ID")
                 }
                 let reason = try call.optionalBody().text("reason")
                 var content = JSONWriter(reserving: 128)

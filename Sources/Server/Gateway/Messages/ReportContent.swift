@@ -21,7 +21,7 @@ extension Endpoint {
     ) { call in
         let eventID = call.path("eventId")
         guard EventID(eventID) != nil else {
-            throw MatrixError.invalidParam("This is not an event ID")
+            throw MatrixError.invalidParam("Invalid event ID")
         }
         return try await call.report(try call.roomID(), eventID: eventID)
     }
@@ -33,7 +33,7 @@ extension Endpoint {
     static let reportUser = Endpoint(.post, "/users/{userId}/report", rate: .report) { call in
         let userID = call.path("userId")
         guard UserID(userID) != nil else {
-            throw MatrixError.invalidParam("This is not a user ID")
+            throw MatrixError.invalidParam("Invalid user ID")
         }
         return try await call.report(userID)
     }
@@ -47,7 +47,7 @@ extension Call {
     fileprivate func report(_ id: String, eventID: String = "") async throws -> Reply {
         let reason = try body().text("reason") ?? ""
         guard reason.utf8.count <= reasonBytesMax else {
-            throw MatrixError.invalidParam("A reason has at most \(reasonBytesMax) bytes")
+            throw MatrixError.invalidParam("reason must not be longer than \(reasonBytesMax) bytes")
         }
         try await perform(
             .reportContent(

@@ -34,7 +34,7 @@ extension Call {
     fileprivate func sendMessage(_ content: Content, _ responder: Responder) {
         send(responder) { () throws(MatrixError) in
             let type = path("eventType")
-            try MatrixError.checkKey(type, "An event's type")
+            try MatrixError.checkKey(type, "The event type")
             var draft = EventIntent(
                 type: type,
                 content: content.bytes,

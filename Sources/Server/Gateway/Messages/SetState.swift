@@ -53,8 +53,8 @@ extension Call {
 
     fileprivate func setState(_ type: String, _ stateKey: String) async throws -> Reply {
         let roomID = try roomID()
-        try MatrixError.checkKey(type, "An event's type")
-        try MatrixError.checkKey(stateKey, "A state key")
+        try MatrixError.checkKey(type, "The event type")
+        try MatrixError.checkKey(stateKey, "The state key")
         let (view, content) = try await content(in: roomID)
         var draft = EventIntent(
             type: type,
@@ -77,7 +77,7 @@ extension Call {
                 throw MatrixError.badJSON(error.description)
             }
         case "m.room.redaction":
-            throw MatrixError.badJSON("A redaction is not a state event")
+            throw MatrixError.badJSON("A redaction cannot be sent as a state event")
         default: break
         }
         return try await perform(
@@ -99,11 +99,13 @@ extension Call {
     /// here can be banned, and has no profile that a client may make up.
     private func subject(_ target: String, _ content: JSONView) async throws -> Member? {
         guard UserID(target) != nil else {
-            throw MatrixError.invalidParam("The state key is no user ID")
+            throw MatrixError.invalidParam(
+                "The state key of a member event must be a valid user ID"
+            )
         }
         let word = try content.needText("membership")
         guard let membership = Membership(word) else {
-            throw MatrixError.badJSON("There is no such membership")
+            throw MatrixError.badJSON("Unknown membership value")
         }
         // What a route of its own is for costs the same here.
         switch membership {
@@ -114,16 +116,18 @@ extension Call {
         guard target != user else { return nil }
         guard let account = try await gateway.account(target) else {
             if membership == .invite {
-                throw MatrixError.notFound("There is no such user here")
+                throw MatrixError.notFound("User not found on this server")
             }
             guard content["displayname"] == nil, content["avatar_url"] == nil else {
-                throw MatrixError.invalidParam("The user has no profile here")
+                throw MatrixError.invalidParam(
+                    "Cannot set displayname or avatar_url for a user who does not exist on this server"
+                )
             }
             return nil
         }
         if membership == .invite {
             guard !account.isSpeaker else {
-                throw MatrixError.notFound("There is no such user here")
+                throw MatrixError.notFound("User not found on this server")
             }
             try countInvitations(1)
         }
@@ -161,16 +165,16 @@ extension Call {
         var aliases = try content.texts("alt_aliases") ?? []
         if let alias = try content.text("alias"), !alias.isEmpty { aliases.append(alias) }
         guard aliases.count <= 100 else {
-            throw MatrixError.invalidParam("At most 100 aliases")
+            throw MatrixError.invalidParam("The event may list at most 100 room aliases")
         }
         var seen: Set<RoomAlias> = []
         for text in aliases {
             guard let alias = RoomAlias(text) else {
-                throw MatrixError.invalidParam("This is no room alias")
+                throw MatrixError.invalidParam("Invalid room alias")
             }
             guard seen.insert(alias).inserted else { continue }
             guard try await latest(alias.raw).alias(alias.raw)?.roomID == roomID else {
-                throw MatrixError(.badAlias, "The alias does not point to this room")
+                throw MatrixError(.badAlias, "The room alias does not point to this room")
             }
         }
     }

@@ -67,7 +67,7 @@ extension Gateway {
             account = try await self.account(userID)
         }
         guard let account else {
-            throw MatrixError.unavailable("the server's account is not there")
+            throw MatrixError.unavailable("The server notices account is not available")
         }
         return Member(userID: userID, keyID: account.keyID, displayName: name, avatarURL: nil)
     }

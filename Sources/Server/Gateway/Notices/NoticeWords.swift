@@ -25,121 +25,126 @@ struct NoticeWords: Sendable {
     }
 
     private static let english = NoticeWords(
-        speaker: "Notices",
-        room: "Notices of %",
-        topic: "Here the server tells you what happens to your account. Nobody else can read it.",
+        speaker: "Server notices",
+        room: "Server notices (%)",
+        topic: "Security alerts for your account. Other users cannot join this room.",
         named: ": “%”",
         stop: ".",
-        count: "That was % times within an hour. The last time:",
+        count: "This happened % times within an hour. Most recent occurrence:",
         time: "Time: % (UTC)",
-        address: "Address: %",
-        lookAfter: "If it was not you, log out what you do not know, and change your password: %",
+        address: "IP address: %",
+        lookAfter:
+            "If this was not you, change your password and sign out any devices that you do not recognise: %",
         changePassword:
-            "If it was not you, log out the devices that you do not know, and change your password.",
-        inquire: "If you did not expect it, look into it: the record has all of it.",
-        ask: "If you did not ask for it, talk to those who run this server."
+            "If this was not you, change your password and sign out any devices that you do not recognise.",
+        inquire: "If you did not expect this, check the audit log.",
+        ask: "If you did not request this, contact your administrator immediately."
     ) { notice in
         switch notice {
-        case .newDevice: "A new device was logged in to your account"
-        case .passwordChanged: "The password of your account was changed"
-        case .authenticatorAdded: "An authenticator app was set up for your account"
-        case .authenticatorRemoved: "The authenticator app of your account was removed"
-        case .passkeyAdded: "A passkey was set up for your account"
-        case .passkeyRemoved: "A passkey of your account was removed"
+        case .newDevice: "A new device signed in to your account"
+        case .passwordChanged: "Your password was changed"
+        case .authenticatorAdded: "An authenticator app was added to your account"
+        case .authenticatorRemoved: "The authenticator app was removed from your account"
+        case .passkeyAdded: "A passkey was added to your account"
+        case .passkeyRemoved: "A passkey was removed from your account"
         case .recoveryCodesMade:
-            "New recovery codes were made for your account, and the old ones are void"
-        case .recoveryCodeUsed: "Somebody logged in to your account with a recovery code"
-        case .appPasswordMade: "An app password was made for your account"
-        case .appPasswordRemoved: "An app password of your account was removed"
-        case .accountLinked: "Your account can now be opened from another one"
-        case .accountUnlinked: "Your account can no longer be opened from another one"
+            "New recovery codes were generated for your account. The previous codes no longer work"
+        case .recoveryCodeUsed: "A recovery code was used to sign in to your account"
+        case .appPasswordMade: "An app password was created for your account"
+        case .appPasswordRemoved: "One of your app passwords was revoked"
+        case .accountLinked:
+            "An external account was linked to your account and can now be used to sign in"
+        case .accountUnlinked: "An external account was unlinked from your account"
         case .oldTokenUsed:
-            "A device of yours was logged out, because somebody used an old copy of its login"
-        case .doneOnMachine: "Somebody changed something on one of the server's machines"
-        case .erasureAsked: "Somebody asked to erase a person or a room"
+            "One of your devices was signed out because an old sign-in token was reused and may have been stolen"
+        case .doneOnMachine: "An administrative command was run locally on a server node"
+        case .erasureAsked:
+            "An administrator requested the erasure of a user or room. To review the request, run"
         case .passwordSet:
-            "An administrator gave your account a new password and removed its second factors"
+            "An administrator reset your password and removed your two-factor authentication methods"
         case .rescued:
-            "An administrator took the second factors off your account, and made a link that logs in to it"
+            "An administrator removed your two-factor authentication methods and created an account recovery link"
         }
     }
 
     private static let german = NoticeWords(
-        speaker: "Mitteilungen",
-        room: "Mitteilungen von %",
+        speaker: "Serverhinweise",
+        room: "Serverhinweise (%)",
         topic:
-            "Hier sagt Ihnen der Server, was mit Ihrem Konto geschieht. Niemand sonst kann es lesen.",
+            "Sicherheitshinweise zu Ihrem Konto. Andere Benutzer können diesem Raum nicht beitreten.",
         named: ": „%“",
         stop: ".",
-        count: "Das war %-mal innerhalb einer Stunde. Das letzte Mal:",
-        time: "Zeit: % (UTC)",
-        address: "Adresse: %",
+        count: "Dies ist innerhalb einer Stunde %-mal vorgekommen. Zuletzt:",
+        time: "Zeitpunkt: % (UTC)",
+        address: "IP-Adresse: %",
         lookAfter:
-            "Wenn Sie das nicht waren: Melden Sie ab, was Sie nicht kennen, und ändern Sie Ihr Passwort: %",
+            "Wenn Sie das nicht waren, ändern Sie Ihr Passwort und melden Sie unbekannte Geräte ab: %",
         changePassword:
-            "Wenn Sie das nicht waren: Melden Sie Geräte ab, die Sie nicht kennen, und ändern Sie Ihr Passwort.",
-        inquire: "Wenn Sie das nicht erwartet haben, gehen Sie dem nach: Alles steht im Protokoll.",
-        ask:
-            "Wenn Sie nicht darum gebeten haben, sprechen Sie mit denen, die diesen Server betreiben."
+            "Wenn Sie das nicht waren, ändern Sie Ihr Passwort und melden Sie unbekannte Geräte ab.",
+        inquire: "Wenn Sie dies nicht erwartet haben, prüfen Sie das Audit-Log.",
+        ask: "Wenn Sie dies nicht angefordert haben, wenden Sie sich sofort an Ihren Administrator."
     ) { notice in
         switch notice {
         case .newDevice: "Ein neues Gerät wurde bei Ihrem Konto angemeldet"
-        case .passwordChanged: "Das Passwort Ihres Kontos wurde geändert"
-        case .authenticatorAdded: "Eine Authenticator-App wurde für Ihr Konto eingerichtet"
-        case .authenticatorRemoved: "Die Authenticator-App Ihres Kontos wurde entfernt"
-        case .passkeyAdded: "Ein Passkey wurde für Ihr Konto eingerichtet"
-        case .passkeyRemoved: "Ein Passkey Ihres Kontos wurde entfernt"
+        case .passwordChanged: "Ihr Passwort wurde geändert"
+        case .authenticatorAdded: "Ihrem Konto wurde eine Authenticator-App hinzugefügt"
+        case .authenticatorRemoved: "Die Authenticator-App wurde aus Ihrem Konto entfernt"
+        case .passkeyAdded: "Ihrem Konto wurde ein Passkey hinzugefügt"
+        case .passkeyRemoved: "Ein Passkey wurde aus Ihrem Konto entfernt"
         case .recoveryCodesMade:
-            "Für Ihr Konto gibt es neue Wiederherstellungscodes, und die alten gelten nicht mehr"
+            "Für Ihr Konto wurden neue Wiederherstellungscodes erstellt. Die bisherigen Codes sind ungültig"
         case .recoveryCodeUsed:
-            "Jemand hat sich mit einem Wiederherstellungscode bei Ihrem Konto angemeldet"
-        case .appPasswordMade: "Ein App-Passwort wurde für Ihr Konto angelegt"
-        case .appPasswordRemoved: "Ein App-Passwort Ihres Kontos wurde entfernt"
-        case .accountLinked: "Ihr Konto lässt sich jetzt von einem anderen aus öffnen"
-        case .accountUnlinked: "Ihr Konto lässt sich nicht mehr von einem anderen aus öffnen"
+            "Für die Anmeldung bei Ihrem Konto wurde ein Wiederherstellungscode verwendet"
+        case .appPasswordMade: "Für Ihr Konto wurde ein App-Passwort erstellt"
+        case .appPasswordRemoved: "Eines Ihrer App-Passwörter wurde widerrufen"
+        case .accountLinked:
+            "Ein externes Konto wurde mit Ihrem Konto verknüpft und kann jetzt zur Anmeldung verwendet werden"
+        case .accountUnlinked: "Die Verknüpfung mit einem externen Konto wurde aufgehoben"
         case .oldTokenUsed:
-            "Eines Ihrer Geräte wurde abgemeldet, weil jemand eine alte Kopie seiner Anmeldung benutzt hat"
-        case .doneOnMachine: "Jemand hat auf einer Maschine des Servers etwas geändert"
-        case .erasureAsked: "Jemand hat beantragt, eine Person oder einen Raum zu löschen"
+            "Eines Ihrer Geräte wurde abgemeldet, weil ein altes Anmeldetoken erneut verwendet und möglicherweise gestohlen wurde"
+        case .doneOnMachine:
+            "Auf einem Serverknoten wurde lokal ein Administrationsbefehl ausgeführt"
+        case .erasureAsked:
+            "Ein Administrator hat die Löschung eines Benutzers oder Raums beantragt. Prüfen Sie den Antrag mit"
         case .passwordSet:
-            "Ein Administrator hat Ihrem Konto ein neues Passwort gegeben und die zweiten Faktoren entfernt"
+            "Ein Administrator hat Ihr Passwort zurückgesetzt und Ihre Methoden zur Zwei-Faktor-Authentifizierung entfernt"
         case .rescued:
-            "Ein Administrator hat die zweiten Faktoren Ihres Kontos entfernt und einen Link zum Anmelden erstellt"
+            "Ein Administrator hat Ihre Methoden zur Zwei-Faktor-Authentifizierung entfernt und einen Link zur Kontowiederherstellung erstellt"
         }
     }
 
     private static let chinese = NoticeWords(
-        speaker: "通知",
-        room: "% 的通知",
-        topic: "服务器在这里告知您账户发生的变化。其他人无法阅读。",
+        speaker: "服务器通知",
+        room: "服务器通知（%）",
+        topic: "有关您账户的安全提醒。其他用户无法加入此房间。",
         named: "：“%”",
         stop: "。",
         count: "一小时内共发生 % 次。最近一次：",
         time: "时间：%（UTC）",
-        address: "地址：%",
-        lookAfter: "如果不是您本人操作，请注销您不认识的设备，并更改密码： %",
-        changePassword: "如果不是您本人操作，请注销您不认识的设备，并更改密码。",
-        inquire: "如果这出乎您的意料，请查明原因：审计记录中有全部内容。",
-        ask: "如果这不是您要求的，请联系此服务器的管理者。"
+        address: "IP 地址：%",
+        lookAfter: "如非本人操作，请更改密码，并让不认识的设备退出登录： %",
+        changePassword: "如非本人操作，请更改密码，并让不认识的设备退出登录。",
+        inquire: "如果您对此操作不知情，请查看审计日志。",
+        ask: "如果您未提出此请求，请立即联系管理员。"
     ) { notice in
         switch notice {
         case .newDevice: "有新设备登录了您的账户"
-        case .passwordChanged: "您的账户密码已更改"
-        case .authenticatorAdded: "已为您的账户设置身份验证器应用"
-        case .authenticatorRemoved: "您账户的身份验证器应用已移除"
-        case .passkeyAdded: "已为您的账户设置通行密钥"
-        case .passkeyRemoved: "您账户的一个通行密钥已移除"
-        case .recoveryCodesMade: "已为您的账户生成新的恢复代码，旧代码已失效"
+        case .passwordChanged: "您的密码已更改"
+        case .authenticatorAdded: "您的账户已添加身份验证器应用"
+        case .authenticatorRemoved: "您的账户已移除身份验证器应用"
+        case .passkeyAdded: "您的账户已添加通行密钥"
+        case .passkeyRemoved: "您的账户已移除一个通行密钥"
+        case .recoveryCodesMade: "您的账户已生成新的恢复代码，原有代码已失效"
         case .recoveryCodeUsed: "有人使用恢复代码登录了您的账户"
-        case .appPasswordMade: "已为您的账户创建应用密码"
-        case .appPasswordRemoved: "您账户的一个应用密码已移除"
-        case .accountLinked: "现在可以通过另一个账户打开您的账户"
-        case .accountUnlinked: "不再能通过另一个账户打开您的账户"
-        case .oldTokenUsed: "您的一台设备已被注销，因为有人使用了其登录信息的旧副本"
-        case .doneOnMachine: "有人在服务器的一台机器上进行了更改"
-        case .erasureAsked: "有人请求抹除某个用户或房间"
-        case .passwordSet: "管理员为您的账户设置了新密码，并移除了第二重验证"
-        case .rescued: "管理员移除了您账户的第二重验证，并生成了一个可登录的链接"
+        case .appPasswordMade: "您的账户已创建应用专用密码"
+        case .appPasswordRemoved: "您的一个应用专用密码已撤销"
+        case .accountLinked: "您的账户已关联一个可用于登录的外部账户"
+        case .accountUnlinked: "您的账户已取消关联一个外部账户"
+        case .oldTokenUsed: "旧的登录令牌被重复使用，可能已遭窃取，因此您的一台设备已退出登录"
+        case .doneOnMachine: "有人在服务器节点上本地执行了管理命令"
+        case .erasureAsked: "有管理员申请删除用户或房间的数据。如需查看该申请，请运行"
+        case .passwordSet: "管理员重置了您的密码，并移除了您的双重验证方式"
+        case .rescued: "管理员移除了您的双重验证方式，并创建了账户恢复链接"
         }
     }
 }

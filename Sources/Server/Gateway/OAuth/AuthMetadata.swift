@@ -34,7 +34,11 @@ extension Endpoint {
 extension Call {
     fileprivate func authMetadata() throws(MatrixError) -> Reply {
         guard let addresses = settings.oauth else {
-            throw MatrixError(.unrecognized, "This server has no public address", status: 404)
+            throw MatrixError(
+                .unrecognized,
+                "This server has no public base URL configured",
+                status: 404
+            )
         }
         var metadata: JSONValue = [
             "issuer": .string(addresses.issuer),

@@ -25,7 +25,7 @@ extension Endpoint {
                 let tokens = try await call.gateway.renewed(try fields.need("refresh_token"))
                 return HTTPResponse(oauth: tokens.oauth)
             default:
-                throw OAuthRefusal(.unsupportedGrantType, "This grant is not known here")
+                throw OAuthRefusal(.unsupportedGrantType, "Unsupported grant_type")
             }
         }
     )
@@ -41,7 +41,10 @@ extension Call {
             code.isFor(client: client, redirect: redirect, verifier: verifier),
             let account = try await gateway.account(code.person.userID)
         else {
-            throw OAuthRefusal(.invalidGrant, "The code is over, or was given to another client")
+            throw OAuthRefusal(
+                .invalidGrant,
+                "The authorization code is invalid, has expired or was issued to another client"
+            )
         }
         let scope = code.request.scope
         let device = NewDevice(

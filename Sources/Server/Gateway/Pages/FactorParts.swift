@@ -10,7 +10,7 @@ struct AuthenticatorPicture: Sendable {
         html = """
             <p>\(words.scan)</p>
             \(Self.picture(of: address, described: words.picture))
-            <p class="small">\(words.orType) <code>\(Base32.grouped(Base32.encode(secret)))</code></p>
+            <p class="small">\(words.orType)<br><code>\(Base32.grouped(Base32.encode(secret)))</code></p>
             """
     }
 

@@ -3,6 +3,7 @@ struct FactorWords: Sendable {
     let secondFactor: String
     let code: String
     let goOn: String
+    let verify: String
     let lost: String
     let recoveryCode: String
     let lostAll: String
@@ -25,67 +26,67 @@ struct FactorWords: Sendable {
     }
 
     private static let english = FactorWords(
-        secondFactor: "One more step",
-        code: "The six digits that your authenticator app shows",
-        goOn: "Go on",
-        lost: "I do not have it with me",
-        recoveryCode: "One of the recovery codes that you wrote down",
-        lostAll: "Lost those as well? Ask whoever runs this server to let you in again.",
-        setUp: "Set up an authenticator app",
-        required:
-            "On this server your account needs a second step at each login, beside your password.",
+        secondFactor: "Two-factor authentication",
+        code: "6-digit code from your authenticator app",
+        goOn: "Continue",
+        verify: "Verify",
+        lost: "Use a recovery code",
+        recoveryCode: "Recovery code",
+        lostAll:
+            "If you have also lost your recovery codes, ask your administrator to recover your account.",
+        setUp: "Set up authenticator app",
+        required: "Your account requires two-factor authentication. Set it up now to continue.",
         scan:
-            "Open an authenticator app on your phone, such as Aegis, FreeOTP or the one in your password manager, and "
-            + "scan this:",
+            "Scan this QR code with an authenticator app, such as Aegis, FreeOTP or your password manager.",
         picture: "QR code for your authenticator app",
-        orType: "Or type this key in there:",
-        firstCode: "The six digits that the app shows now",
-        recoveryCodes: "Your recovery codes",
+        orType: "If you cannot scan the QR code, enter this setup key in the app:",
+        firstCode: "6-digit code from the app",
+        recoveryCodes: "Save your recovery codes",
         writeDown:
-            "Each of them lets you in once when you have lost your phone. Write them down or print them: they are "
-            + "not shown again.",
-        haveWritten: "I have written it down"
+            "If you lose your authenticator app or passkey, you can sign in with your password and a recovery code. Each code works once. Store the codes in a safe place now, because they will not be shown again.",
+        haveWritten: "I have saved my codes"
     )
 
     private static let german = FactorWords(
-        secondFactor: "Noch ein Schritt",
-        code: "Die sechs Ziffern, die Ihre Authenticator-App zeigt",
+        secondFactor: "Zwei-Faktor-Authentifizierung",
+        code: "6-stelliger Code aus Ihrer Authenticator-App",
         goOn: "Weiter",
-        lost: "Ich habe sie nicht bei mir",
-        recoveryCode: "Einer der Wiederherstellungscodes, die Sie aufgeschrieben haben",
+        verify: "Bestätigen",
+        lost: "Wiederherstellungscode verwenden",
+        recoveryCode: "Wiederherstellungscode",
         lostAll:
-            "Auch die verloren? Bitten Sie die Betreiber dieses Servers, Sie wieder hereinzulassen.",
-        setUp: "Eine Authenticator-App einrichten",
+            "Wenn Sie auch Ihre Wiederherstellungscodes verloren haben, kann Ihr Administrator Ihr Konto wiederherstellen.",
+        setUp: "Authenticator-App einrichten",
         required:
-            "Auf diesem Server braucht Ihr Konto bei jeder Anmeldung außer dem Passwort einen zweiten Schritt.",
+            "Für Ihr Konto ist die Zwei-Faktor-Authentifizierung erforderlich. Richten Sie sie jetzt ein, um fortzufahren.",
         scan:
-            "Öffnen Sie auf Ihrem Telefon eine Authenticator-App, etwa Aegis, FreeOTP oder die in Ihrem "
-            + "Passwortmanager, und scannen Sie dies:",
+            "Scannen Sie diesen QR-Code mit einer Authenticator-App, zum Beispiel Aegis, FreeOTP oder Ihrem Passwortmanager.",
         picture: "QR-Code für Ihre Authenticator-App",
-        orType: "Oder tippen Sie dort diesen Schlüssel ein:",
-        firstCode: "Die sechs Ziffern, die die App jetzt zeigt",
-        recoveryCodes: "Ihre Wiederherstellungscodes",
+        orType:
+            "Wenn Sie den QR-Code nicht scannen können, geben Sie diesen Einrichtungsschlüssel in der App ein:",
+        firstCode: "6-stelliger Code aus der App",
+        recoveryCodes: "Codes zur Wiederherstellung speichern",
         writeDown:
-            "Jeder davon lässt Sie einmal herein, wenn Sie Ihr Telefon verloren haben. Schreiben Sie sie auf oder "
-            + "drucken Sie sie: Sie werden nicht noch einmal gezeigt.",
-        haveWritten: "Ich habe es aufgeschrieben"
+            "Wenn Sie Ihre Authenticator-App oder Ihren Passkey verlieren, können Sie sich mit Ihrem Passwort und einem Wiederherstellungscode anmelden. Jeder Code gilt nur einmal. Bewahren Sie die Codes sicher auf, denn sie werden nicht erneut angezeigt.",
+        haveWritten: "Ich habe die Codes gespeichert"
     )
 
     private static let chinese = FactorWords(
-        secondFactor: "还有一步",
-        code: "身份验证器应用显示的六位数字",
+        secondFactor: "双重验证",
+        code: "身份验证器应用中的 6 位验证码",
         goOn: "继续",
-        lost: "它不在我身边",
-        recoveryCode: "您记下的恢复代码之一",
-        lostAll: "恢复代码也丢失了？请联系此服务器的管理员，让您重新登录。",
+        verify: "验证",
+        lost: "使用恢复代码",
+        recoveryCode: "恢复代码",
+        lostAll: "如果恢复代码也已丢失，请联系管理员恢复账户。",
         setUp: "设置身份验证器应用",
-        required: "在此服务器上，除了密码之外，您的账户每次登录还需要第二步验证。",
-        scan: "在手机上打开身份验证器应用（例如 Aegis、FreeOTP 或密码管理器中的应用），然后扫描：",
-        picture: "身份验证器应用的二维码",
-        orType: "或者在应用中输入此密钥：",
-        firstCode: "应用现在显示的六位数字",
-        recoveryCodes: "您的恢复代码",
-        writeDown: "丢失手机时，每个代码可以让您登录一次。请记下或打印出来：它们不会再次显示。",
-        haveWritten: "我已保存"
+        required: "您的账户必须启用双重验证，请先完成设置。",
+        scan: "请使用身份验证器应用（如 Aegis、FreeOTP 或密码管理器）扫描此二维码。",
+        picture: "用于身份验证器应用的二维码",
+        orType: "如果无法扫描，请在应用中输入此设置密钥：",
+        firstCode: "应用中的 6 位验证码",
+        recoveryCodes: "保存恢复代码",
+        writeDown: "如果无法使用身份验证器应用或通行密钥，您可以使用密码和恢复代码登录。每个代码只能使用一次。这些代码不会再次显示，请立即妥善保存。",
+        haveWritten: "我已保存恢复代码"
     )
 }

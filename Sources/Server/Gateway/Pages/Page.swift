@@ -126,6 +126,7 @@ struct Page: Sendable {
         li+li{border-top:1px solid var(--rule)}\
         li button{width:auto;margin:0;padding:.3125rem .75rem}\
         form{margin:0}\
+        footer{margin-top:2rem;border-top:1px solid var(--rule)}\
         summary{margin-top:1rem;cursor:pointer}\
         code{font-size:1.0625rem}\
         svg{display:block;width:15rem;max-width:100%;margin:1rem auto;border-radius:.375rem}
@@ -137,6 +138,19 @@ extension String {
     func filled(with word: String) -> String {
         guard let place = firstIndex(of: "%") else { return self }
         return self[..<place] + word + self[index(after: place)...]
+    }
+}
+
+extension LoginWords {
+    /// Returns the error box of a form. An error that has no translation shows its own message.
+    func alert(for problem: MatrixError) -> HTML {
+        let text =
+            switch problem.status {
+            case 429: tooOften.filled(with: String(problem.retryAfterSeconds ?? 1))
+            case 500...: busy
+            default: problem.code == .weakPassword ? weakPassword : problem.message
+            }
+        return "<p id=\"problem\" role=\"alert\">\(text)</p>"
     }
 }
 
@@ -193,8 +207,10 @@ extension Endpoint.Work {
         .speak { call in
             let language = PageLanguage(call)
             guard call.settings.oauth != nil else {
-                return PageProblem.badRequest("This server has no public address")
-                    .response(status: 404, in: language)
+                return PageProblem.badRequest(
+                    "Sign-in pages are disabled: server.public_base_url is not set, or OAuth is turned off"
+                )
+                .response(status: 404, in: language)
             }
             do {
                 return try await answer(call)

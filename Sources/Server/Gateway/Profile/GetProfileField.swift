@@ -17,7 +17,7 @@ extension Endpoint {
         case "avatar_url": return Reply { $0.optional("avatar_url", profile.avatarURL) }
         case let name:
             guard let field = profile.others.first(where: { $0.key == name }) else {
-                throw MatrixError.notFound("The profile has no such field")
+                throw MatrixError.notFound("Profile field not found")
             }
             return Reply(JSONValue.object([field]))
         }
@@ -34,9 +34,9 @@ extension Call {
     /// The profile of the user in the path: 404 where there is none.
     func profile() async throws -> Profile {
         let user = path("userId")
-        guard UserID(user) != nil else { throw MatrixError.invalidParam("This is no user ID") }
+        guard UserID(user) != nil else { throw MatrixError.invalidParam("Invalid user ID") }
         guard let account = try await gateway.account(user) else {
-            throw MatrixError.notFound("There is no such user here")
+            throw MatrixError.notFound("User not found on this server")
         }
         return try account.profile()
     }

@@ -30,7 +30,7 @@ extension Call {
             edit(&profile)
             guard profile != stored.value else { return }
             guard profile.encoded.count <= Profile.bytesMax else {
-                throw MatrixError(.profileTooLarge, "A profile has at most 64 KiB")
+                throw MatrixError(.profileTooLarge, "A profile must not be larger than 64 KiB")
             }
             let isSeen = profile.face != stored.value.face
             if isSeen {
@@ -52,10 +52,14 @@ extension GatewaySettings {
     /// Throws `M_INVALID_PARAM` if a display name or an avatar URL exceeds its size limit.
     func checkProfile(displayName: String? = nil, avatarURL: String? = nil) throws(MatrixError) {
         guard displayName?.utf8.count ?? 0 <= limits.displayNameBytes else {
-            throw .invalidParam("A display name has at most \(limits.displayNameBytes) bytes")
+            throw .invalidParam(
+                "A display name must not be longer than \(limits.displayNameBytes) bytes"
+            )
         }
         guard avatarURL?.utf8.count ?? 0 <= limits.avatarURLBytes else {
-            throw .invalidParam("An avatar URL has at most \(limits.avatarURLBytes) bytes")
+            throw .invalidParam(
+                "An avatar URL must not be longer than \(limits.avatarURLBytes) bytes"
+            )
         }
     }
 }

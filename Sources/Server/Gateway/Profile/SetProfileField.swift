@@ -50,7 +50,10 @@ extension Call {
         _ = try ownUser()
         let name = path("keyName")
         guard name.utf8.count <= 255 else {
-            throw MatrixError(.keyTooLarge, "A field's name has at most 255 bytes")
+            throw MatrixError(
+                .keyTooLarge,
+                "A profile field name must not be longer than 255 bytes"
+            )
         }
         let parts = name.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         let isKnown = ["displayname", "avatar_url"].contains(name)
@@ -68,7 +71,7 @@ extension Call {
             }
         guard isKnown || isOwned else {
             throw .invalidParam(
-                "A field is called displayname, avatar_url, m.tz or org.example.name"
+                "A profile field name must be displayname, avatar_url, m.tz or a namespaced identifier such as org.example.name"
             )
         }
         return name

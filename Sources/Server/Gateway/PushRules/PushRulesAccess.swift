@@ -35,7 +35,9 @@ extension Call {
             guard rules != before.value else { return }
             let stored = rules.stored.serialized()
             guard stored.count <= pushRulesBytesMax else {
-                throw MatrixError.limitReached("The push rules are too large together")
+                throw MatrixError.limitReached(
+                    "The push rules of this account exceed the total size limit"
+                )
             }
             try await perform(
                 .setAccountData(
@@ -55,7 +57,7 @@ extension Call {
 
     func pushRuleKind() throws(MatrixError) -> PushRuleKind {
         guard let kind = PushRuleKind(rawValue: path("kind")) else {
-            throw .invalidParam("There is no such kind of push rule")
+            throw .invalidParam("Unknown push rule kind")
         }
         return kind
     }

@@ -27,7 +27,9 @@ extension Endpoint {
         let app = try body.needText("app_id")
         let pushKey = try body.needText("pushkey")
         guard (1...64).contains(app.utf8.count), (1...512).contains(pushKey.utf8.count) else {
-            throw MatrixError.invalidParam("An app ID has up to 64 bytes, a push key up to 512")
+            throw MatrixError.invalidParam(
+                "app_id must not be longer than 64 bytes, and pushkey must not be longer than 512 bytes"
+            )
         }
         guard let kind = body["kind"] else { throw MatrixError.missingParam("kind") }
         let id = PusherID(app: app, pushKey: pushKey)
@@ -59,7 +61,7 @@ extension Call {
     /// What is kept of a request, and told to its user again.
     fileprivate func pusher(_ body: JSONView) throws(MatrixError) -> [UInt8] {
         guard try body.text("kind") == "http" else {
-            throw .invalidParam("This server has pushers of kind http only")
+            throw .invalidParam("This server supports only pushers of kind http")
         }
         let data = try body.needObject("data")
         // Gateways of one's own network may do without TLS, where the operator lets this server call them.
@@ -67,7 +69,9 @@ extension Call {
             url.isSecure || settings.hasGatewaysInside,
             url.path == "/_matrix/push/v1/notify"
         else {
-            throw .invalidParam("data.url must be https://…/_matrix/push/v1/notify")
+            throw .invalidParam(
+                "data.url must be an HTTPS URL with the path /_matrix/push/v1/notify"
+            )
         }
         var target = JSONValue(data)
         if try data.text("format") == nil { target["format"] = nil }
@@ -79,7 +83,9 @@ extension Call {
         }
         if let tag = try body.text("profile_tag") { kept["profile_tag"] = .string(tag) }
         let bytes = kept.serialized()
-        guard bytes.count <= 8 << 10 else { throw .tooLarge("A pusher has at most 8 KiB") }
+        guard bytes.count <= 8 << 10 else {
+            throw .tooLarge("A pusher must not be larger than 8 KiB")
+        }
         return bytes
     }
 }

@@ -25,10 +25,10 @@ extension Endpoint {
             )
         case "m.fully_read":
             guard thread.isEmpty else {
-                throw MatrixError.invalidParam("m.fully_read has no thread_id")
+                throw MatrixError.invalidParam("thread_id is not allowed with m.fully_read")
             }
             try await call.setFullyRead(eventID, in: roomID)
-        default: throw MatrixError.invalidParam("There is no such receipt type")
+        default: throw MatrixError.invalidParam("Unknown receipt type")
         }
         return .empty
     }
@@ -84,7 +84,7 @@ extension Call {
     /// takes nothing back.
     func setFullyRead(_ eventID: String, in roomID: String) async throws {
         guard EventID(eventID) != nil else {
-            throw MatrixError.invalidParam("This is not an event ID")
+            throw MatrixError.invalidParam("Invalid event ID")
         }
         let content: JSONValue = ["event_id": .string(eventID)]
         try await gateway.replacing {

@@ -18,7 +18,7 @@ extension Endpoint {
             throw MatrixError.missingParam("typing")
         }
         let timeout = try body.integer("timeout") ?? 30_000
-        guard timeout >= 0 else { throw MatrixError.invalidParam("timeout is negative") }
+        guard timeout >= 0 else { throw MatrixError.invalidParam("timeout must not be negative") }
         let longest = call.settings.limits.typingMilliseconds
         let until = wallMilliseconds() + min(UInt64(timeout), longest)
         try call.gateway.reading.setTyping(user, in: roomID, until: isTyping ? until : nil)

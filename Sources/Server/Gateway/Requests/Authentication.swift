@@ -38,7 +38,7 @@ extension Gateway {
         guard request.query("access_token") != nil else { return .missingToken }
         return MatrixError(
             .missingToken,
-            "This server takes access tokens in the Authorization header only, not in the URL"
+            "This server does not accept access tokens in the URL. Use the Authorization header."
         )
     }
 

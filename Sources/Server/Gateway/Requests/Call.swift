@@ -46,18 +46,18 @@ struct Call: Sendable {
 
     func roomID() throws(MatrixError) -> String {
         let text = path("roomId")
-        guard RoomID(text) != nil else { throw .invalidParam("This is not a room ID") }
+        guard RoomID(text) != nil else { throw .invalidParam("Invalid room ID") }
         return text
     }
 
     func deviceID() throws(MatrixError) -> String {
-        try DeviceID.parse(path("deviceId"), in: "The path").raw
+        try DeviceID.parse(path("deviceId"), in: "The request path").raw
     }
 
     /// The user in the path, who must be the caller.
     func ownUser() throws(MatrixError) -> String {
         guard path("userId") == user else {
-            throw .forbidden("This belongs to another user")
+            throw .forbidden("You cannot access or change another user's data")
         }
         return user
     }
@@ -65,7 +65,7 @@ struct Call: Sendable {
     func transactionID() throws(MatrixError) -> String {
         let text = path("txnId")
         guard (1...255).contains(text.utf8.count) else {
-            throw .invalidParam("A transaction ID has 1 to 255 bytes")
+            throw .invalidParam("A transaction ID must be 1 to 255 bytes long")
         }
         return text
     }
@@ -92,7 +92,7 @@ struct Call: Sendable {
         } catch {
             throw MatrixError(error)
         }
-        guard root.isObject else { throw .badJSON("The body must be an object") }
+        guard root.isObject else { throw .badJSON("The request body must be a JSON object") }
         return root
     }
 

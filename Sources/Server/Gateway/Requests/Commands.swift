@@ -95,7 +95,9 @@ extension Gateway {
         switch retry.step(after: outcome, now: monotonicNanoseconds()) {
         case .answer(let answer): done(.success(answer))
         case .reject(let error): done(.failure(error.asRejection))
-        case .giveUp(let why): done(.failure(.unavailable(why)))
+        case .giveUp(let why):
+            let message = "The server is temporarily unavailable (\(why)). Try again later."
+            done(.failure(.unavailable(why.isEmpty ? "" : message)))
         case .sendAgain(let pause):
             alarms.schedule(afterMilliseconds: pause) { [self, retry] in
                 submit { [self] in proceed(after: $0, retry, submit, done) }
@@ -242,7 +244,7 @@ extension Command.Action {
     /// whole event, with what it adds.
     fileprivate func checkSize() throws(MatrixError) {
         guard largestContent <= PDU.bytesMax else {
-            throw .tooLarge("An event has at most \(PDU.bytesMax) bytes")
+            throw .tooLarge("An event must not be larger than \(PDU.bytesMax) bytes")
         }
     }
 }

@@ -6,7 +6,7 @@ extension MatrixError {
     /// More work than the server takes on at once.
     static let overloaded = MatrixError(
         .limitExceeded,
-        "The server is overloaded, try again",
+        "The server is overloaded. Try again later.",
         status: 503,
         fields: [JSONValue.Member("retry_after_ms", 1_000)]
     )
@@ -17,14 +17,14 @@ extension MatrixError {
     static func unavailable(_ why: String) -> MatrixError {
         MatrixError(
             .unknown,
-            why.isEmpty ? "The server is not ready, try again" : why,
+            why.isEmpty ? "The server is not ready. Try again later." : why,
             status: 503
         )
     }
 
     /// Whoever was logged out elsewhere would be let in.
     static let outOfTouch = unavailable(
-        "This server has lost touch with the others and cannot tell whether you are still logged in"
+        "This server node cannot reach the rest of the cluster to verify your session. Try again later."
     )
 
     static let wrongPassword = MatrixError.forbidden("Invalid username or password")
@@ -32,18 +32,18 @@ extension MatrixError {
     /// The device is still logged in, with its keys.
     static let locked = MatrixError(
         .userLocked,
-        "This account is locked: ask whoever runs this server",
+        "This account is locked. Contact your server administrator.",
         fields: [JSONValue.Member("soft_logout", true)]
     )
 
     /// Never 401: the client stays logged in, with its keys, and goes on where it may.
     static let notFromHere = MatrixError.forbidden(
-        "This server does not let you in from this network: try your organisation's, or ask whoever runs it"
+        "Access is not allowed from this network. Connect to your organisation's network or VPN, or contact your server administrator."
     )
 
     static let guestsRefused = MatrixError(
         .guestAccessForbidden,
-        "This server has no guest accounts"
+        "This server does not support guest accounts"
     )
 
     /// What `Retry-After` says, in seconds; nil where the header does not belong.

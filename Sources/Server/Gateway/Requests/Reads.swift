@@ -26,7 +26,7 @@ extension Call {
         guard let account = try await gateway.account(user), !account.isDeactivated,
             !account.isSpeaker
         else {
-            throw MatrixError.notFound("There is no such user here")
+            throw MatrixError.notFound("User not found on this server")
         }
         return account
     }
@@ -34,7 +34,7 @@ extension Call {
     /// A room: 404 where there is none.
     func room(_ roomID: String) async throws -> RoomView {
         guard let room = try await latest(roomID).room(roomID) else {
-            throw MatrixError.notFound("The room does not exist")
+            throw MatrixError.notFound("Room not found")
         }
         return room
     }
@@ -43,15 +43,15 @@ extension Call {
     func resolve(_ text: String) async throws -> String {
         if text.hasPrefix("#") {
             guard let alias = RoomAlias(text) else {
-                throw MatrixError.invalidParam("This is no room alias")
+                throw MatrixError.invalidParam("Invalid room alias")
             }
             guard let roomID = try await latest(alias.raw).alias(alias.raw)?.roomID else {
-                throw MatrixError.notFound("There is no such alias here")
+                throw MatrixError.notFound("Room alias not found")
             }
             return roomID
         }
         guard RoomID(text) != nil else {
-            throw MatrixError.invalidParam("This is neither a room ID nor an alias")
+            throw MatrixError.invalidParam("Invalid room ID or room alias")
         }
         return text
     }

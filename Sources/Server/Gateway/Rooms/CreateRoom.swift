@@ -113,6 +113,6 @@ extension Call {
 
 extension MatrixError {
     fileprivate static func dailyLimit(_ what: String) -> MatrixError {
-        .limitReached("Too many \(what) in a day")
+        .limitReached("You have reached the daily limit on \(what). Try again later.")
     }
 }

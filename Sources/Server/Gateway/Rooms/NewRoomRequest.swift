@@ -42,7 +42,7 @@ struct NewRoomRequest: Sendable {
         preset = RoomPreset(isPublic: isPublished)
         if let word = try body.text("preset") {
             guard let known = RoomPreset(rawValue: word) else {
-                throw .invalidParam("There is no preset of this name")
+                throw .invalidParam("Unknown room preset")
             }
             preset = known
         }
@@ -64,7 +64,7 @@ struct NewRoomRequest: Sendable {
         creationContent = []
         additionalCreators = []
         guard let creation = try body.object("creation_content") else { return }
-        try MatrixError.checkKey(creation["type"]?.string ?? "", "A room type")
+        try MatrixError.checkKey(creation["type"]?.string ?? "", "The room type")
         for member in creation.members {
             switch member.key {
             case "creator", "room_version": break
@@ -82,7 +82,9 @@ struct NewRoomRequest: Sendable {
     static func additionalCreators(in object: JSONView) throws(MatrixError) -> [UserID] {
         let names = try object.texts("additional_creators") ?? []
         guard names.count <= additionalCreatorLimit else {
-            throw .invalidParam("additional_creators has at most \(additionalCreatorLimit) entries")
+            throw .invalidParam(
+                "additional_creators may contain at most \(additionalCreatorLimit) entries"
+            )
         }
         return try users(names)
     }
@@ -92,7 +94,7 @@ struct NewRoomRequest: Sendable {
         guard let version = RoomVersion(rawValue: text) else {
             throw MatrixError(
                 .unsupportedRoomVersion,
-                "This server does not know this room version"
+                "This server does not support the requested room version"
             )
         }
         return version
@@ -104,20 +106,22 @@ struct NewRoomRequest: Sendable {
     ) throws(MatrixError) -> String? {
         guard let localpart else { return nil }
         guard let alias = RoomAlias(localpart: localpart, on: ServerName(trusted: server)) else {
-            throw .invalidParam("This cannot be an alias")
+            throw .invalidParam("room_alias_name does not form a valid room alias")
         }
         return alias.raw
     }
 
     private static func invitees(_ body: JSONView, max: Int) throws(MatrixError) -> [String] {
         if let others = try body.list("invite_3pid"), !others.isEmpty {
-            throw .invalidParam("This server invites by user ID only")
+            throw .invalidParam(
+                "This server does not support third-party invites. Invite users by user ID."
+            )
         }
         var seen: Set<UserID> = []
         let names = try users(try body.texts("invite") ?? [])
             .filter { seen.insert($0).inserted }.map(\.raw)
         guard names.count <= max else {
-            throw .invalidParam("At most \(max) invitations with a new room")
+            throw .invalidParam("invite may contain at most \(max) users")
         }
         return names
     }
@@ -125,7 +129,7 @@ struct NewRoomRequest: Sendable {
     private static func users(_ texts: [String]) throws(MatrixError) -> [UserID] {
         var users: [UserID] = []
         for text in texts {
-            guard let user = UserID(text) else { throw .invalidParam("This is no user ID") }
+            guard let user = UserID(text) else { throw .invalidParam("Invalid user ID") }
             users.append(user)
         }
         return users
@@ -139,11 +143,13 @@ struct NewRoomRequest: Sendable {
     ) throws(MatrixError) -> [InitialState] {
         let list = try body.list("initial_state") ?? []
         guard list.count <= max else {
-            throw .invalidParam("At most \(max) events of initial state")
+            throw .invalidParam("initial_state may contain at most \(max) events")
         }
         var states: [InitialState] = []
         for entry in list {
-            guard entry.isObject else { throw .badJSON("initial_state must hold objects") }
+            guard entry.isObject else {
+                throw .badJSON("initial_state must contain only JSON objects")
+            }
             let type = try entry.needText("type")
             let stateKey = try entry.text("state_key") ?? ""
             try MatrixError.checkKey(type, "type")
@@ -152,14 +158,17 @@ struct NewRoomRequest: Sendable {
             switch type {
             case "m.room.create", "m.room.member", "m.room.redaction":
                 // The request has fields of their own for them, with checks of their own.
-                throw MatrixError(.invalidRoomState, "initial_state cannot hold \(type)")
+                throw MatrixError(.invalidRoomState, "initial_state must not contain \(type)")
             case "m.room.third_party_invite":
                 throw MatrixError(
                     .invalidRoomState,
                     "This server does not support third-party invites"
                 )
             case "m.room.power_levels" where !stateKey.isEmpty:
-                throw MatrixError(.invalidRoomState, "Power levels have no state key")
+                throw MatrixError(
+                    .invalidRoomState,
+                    "The state key of m.room.power_levels must be empty"
+                )
             case "m.room.canonical_alias" where stateKey.isEmpty:
                 try checkAliases(content, alias)
             default: break
@@ -183,7 +192,7 @@ struct NewRoomRequest: Sendable {
         var aliases = try content.texts("alt_aliases") ?? []
         if let alias = try content.text("alias"), !alias.isEmpty { aliases.append(alias) }
         guard aliases.allSatisfy({ known?.sameBytes(as: $0) == true }) else {
-            throw MatrixError(.badAlias, "The alias does not point to this room")
+            throw MatrixError(.badAlias, "The room alias does not point to this room")
         }
     }
 }

@@ -85,7 +85,7 @@ struct RoomDraft: Sendable {
         do throws(AuthorizationDenial) {
             try PowerLevels.check(written: view)
         } catch {
-            throw .badJSON("The power levels: \(error.description)")
+            throw .badJSON("Invalid power levels: \(error.description)")
         }
         return try view.canonicalContent()
     }

@@ -21,13 +21,13 @@ extension Endpoint {
         guard let version = RoomVersion(rawValue: try body.needText("new_version")) else {
             throw MatrixError(
                 .unsupportedRoomVersion,
-                "This server does not know this room version"
+                "This server does not support the requested room version"
             )
         }
         let creators = try NewRoomRequest.additionalCreators(in: body)
         let power = try await call.room(roomID).power()
         guard power?.permits(call.userID, sending: Succession.tombstone, isState: true) == true
-        else { throw MatrixError.forbidden("You may not replace this room") }
+        else { throw MatrixError.forbidden("You do not have permission to upgrade this room") }
         let legacy = try await call.latest(roomID)
             .legacy(of: roomID, types: Succession.types, by: call.requester)
         let heir: String

@@ -24,10 +24,12 @@ struct DirectoryProblem: Error {
     var refusal: MatrixError {
         switch reason {
         case .unavailable:
-            .unavailable("The directory does not answer: accounts of this server's own still work")
+            .unavailable(
+                "The LDAP server is unavailable. Try again later. Local accounts can still log in."
+            )
         default:
             .forbidden(
-                "This server has no account for you: log in on its login page, or ask whoever runs it"
+                "You do not have an account on this server. Sign in on the server's login page or contact your server administrator."
             )
         }
     }

@@ -36,7 +36,9 @@ extension Call {
         let password = try auth.needText("password")
         try settings.checkPasswordSize(password)
         guard localUser(name) == user else {
-            throw challenge.refuse(.forbidden("This is another user's password"))
+            throw challenge.refuse(
+                .forbidden("The user in the authentication data does not match the logged-in user")
+            )
         }
         do {
             return try await countingFailure(of: name) {
@@ -142,9 +144,13 @@ struct Challenge: Sendable {
             self.remembered = remembered
             memory = remembered
         case .isOfAnother:
-            throw .forbidden("This session was begun for another request: begin one for this")
+            throw .forbidden(
+                "This authentication session was started for a different request. Start a new session."
+            )
         case .isUnknown:
-            throw refuse(MatrixError(.unknown, "The session is not known or is over"))
+            throw refuse(
+                MatrixError(.unknown, "The authentication session is unknown or has expired")
+            )
         }
     }
 
@@ -155,7 +161,12 @@ struct Challenge: Sendable {
             return nil
         }
         guard stages.contains(where: { $0.rawValue == type }) else {
-            throw refuse(MatrixError(.unrecognized, "This stage is not part of the flow"))
+            throw refuse(
+                MatrixError(
+                    .unrecognized,
+                    "This authentication type is not allowed for this request"
+                )
+            )
         }
         return auth
     }
@@ -174,7 +185,7 @@ struct Challenge: Sendable {
         }
         return MatrixError(
             error?.code ?? .unauthorized,
-            error?.message ?? "Authentication is needed",
+            error?.message ?? "Additional authentication is required",
             status: 401,
             fields: [
                 .init("flows", .array(stages.map { ["stages": [.string($0.rawValue)]] })),

@@ -83,7 +83,9 @@ extension Endpoint {
         _ loginToken: String,
         _ device: NewDevice
     ) async throws -> (user: String, tokens: DeviceTokens) {
-        let refusal = MatrixError.forbidden("The login token is unknown or used up")
+        let refusal = MatrixError.forbidden(
+            "Invalid login token. The token has expired or has already been used."
+        )
         guard let partition = AccessToken.partition(of: loginToken, .login),
             call.gateway.isHome(partition)
         else { throw refusal }
@@ -109,7 +111,7 @@ extension JSONView {
         guard try identifier.needText("type") == "m.id.user" else {
             throw MatrixError(
                 .unknown,
-                "Only m.id.user identifiers are known here",
+                "Unsupported identifier type. This server supports only m.id.user.",
                 status: 400
             )
         }

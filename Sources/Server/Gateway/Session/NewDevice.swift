@@ -24,11 +24,15 @@ extension JSONView {
     func newDevice() throws(MatrixError) -> NewDevice {
         let given = try text("device_id")
         if let given, DeviceID(given) == nil {
-            throw .invalidParam("A device ID has 1 to 255 bytes and no control characters")
+            throw .invalidParam(
+                "A device ID must be 1 to 255 bytes long and must not contain control characters"
+            )
         }
         let name = try text("initial_device_display_name")
         if let name, name.utf8.count > NewDevice.nameBytesMax {
-            throw .invalidParam("A device's name has at most \(NewDevice.nameBytesMax) bytes")
+            throw .invalidParam(
+                "A device display name must not be longer than \(NewDevice.nameBytesMax) bytes"
+            )
         }
         let random = (0..<10).map { _ in UInt8.random(in: 0...255) }
         return NewDevice(

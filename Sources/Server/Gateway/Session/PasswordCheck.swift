@@ -7,7 +7,7 @@ import Reading
 extension GatewaySettings {
     func checkPasswordSize(_ password: String) throws(MatrixError) {
         guard password.utf8.count <= passwordBytesMax else {
-            throw .invalidParam("A password has at most \(passwordBytesMax) bytes")
+            throw .invalidParam("The password must not be longer than \(passwordBytesMax) bytes")
         }
     }
 
@@ -17,14 +17,14 @@ extension GatewaySettings {
         guard password.count >= passwordCharactersMin else {
             throw MatrixError(
                 .weakPassword,
-                "A password has at least \(passwordCharactersMin) characters"
+                "The password must be at least \(passwordCharactersMin) characters long"
             )
         }
         guard !CommonPasswords.contains(password) else {
             throw MatrixError(
                 .weakPassword,
-                "This is one of the 10,000 commonest passwords, which are guessed first. Choose another, "
-                    + "such as four words that have nothing to do with each other"
+                "This password is one of the 10,000 most common passwords. Choose a stronger password, "
+                    + "such as four unrelated words."
             )
         }
     }

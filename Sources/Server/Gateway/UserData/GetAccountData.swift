@@ -31,7 +31,7 @@ extension Endpoint {
 extension Call {
     fileprivate func accountData(_ type: String, in roomID: String = "") async throws -> Reply {
         guard let content = try await ownAccount().accountData(type, in: roomID) else {
-            throw MatrixError.notFound("There is no such account data")
+            throw MatrixError.notFound("Account data not found")
         }
         return Reply(content)
     }

@@ -8,7 +8,7 @@ extension Endpoint {
     static let getFilter = Endpoint(.get, "/user/{userId}/filter/{filterId}") { call in
         _ = try call.ownUser()
         guard let filter = try await call.ownAccount().filter(call.path("filterId")) else {
-            throw MatrixError.notFound("No such filter")
+            throw MatrixError.notFound("Filter not found")
         }
         return Reply(filter)
     }

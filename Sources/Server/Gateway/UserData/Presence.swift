@@ -10,13 +10,13 @@ import Reading
 extension Endpoint {
     static let getPresence = Endpoint(.get, "/presence/{userId}/status") { call in
         let user = call.path("userId")
-        guard UserID(user) != nil else { throw MatrixError.invalidParam("This is no user ID") }
+        guard UserID(user) != nil else { throw MatrixError.invalidParam("Invalid user ID") }
         guard call.gateway.reading.presence == nil else {
             let view = try await call.latest(call.user, user)
             return Reply(try view.presence(of: user, by: call.requester))
         }
         guard try await call.gateway.account(user) != nil else {
-            throw MatrixError.notFound("There is no such user here")
+            throw MatrixError.notFound("User not found on this server")
         }
         return Reply(["presence": "offline"])
     }
@@ -31,11 +31,13 @@ extension Endpoint {
         let user = try call.ownUser()
         let body = try call.body()
         guard let presence = Presence(try body.needText("presence")) else {
-            throw MatrixError.invalidParam("There is no such presence")
+            throw MatrixError.invalidParam("presence must be online, offline or unavailable")
         }
         let status = try body.text("status_msg") ?? ""
         guard status.utf8.count <= statusBytesMax else {
-            throw MatrixError.invalidParam("status_msg has more than \(statusBytesMax) bytes")
+            throw MatrixError.invalidParam(
+                "status_msg must not be longer than \(statusBytesMax) bytes"
+            )
         }
         call.gateway.reading.presence?.set(
             presence,

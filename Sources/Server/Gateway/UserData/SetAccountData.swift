@@ -36,7 +36,7 @@ extension Call {
         case "m.fully_read", "m.push_rules":
             throw MatrixError(
                 .badJSON,
-                "This type has endpoints of its own",
+                "This account data type is managed by the server and cannot be set through this endpoint",
                 status: 405
             )
         default: break
@@ -58,7 +58,7 @@ extension Call {
     func accountDataType() throws(MatrixError) -> String {
         let type = path("type")
         guard (1...255).contains(type.utf8.count) else {
-            throw .invalidParam("A type has 1 to 255 bytes")
+            throw .invalidParam("An account data type must be 1 to 255 bytes long")
         }
         return type
     }

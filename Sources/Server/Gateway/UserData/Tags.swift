@@ -33,7 +33,7 @@ extension Endpoint {
         try await call.editTags { tags throws(MatrixError) in
             tags.removeAll { $0.key == tag }
             guard tags.count < tagsMax else {
-                throw MatrixError.invalidParam("At most \(tagsMax) tags on a room")
+                throw MatrixError.invalidParam("A room may have at most \(tagsMax) tags")
             }
             tags.append(.init(tag, .object(members)))
         }
@@ -60,7 +60,7 @@ extension Call {
     fileprivate func tag() throws(MatrixError) -> String {
         let tag = path("tag")
         guard (1...255).contains(tag.utf8.count) else {
-            throw .invalidParam("A tag has 1 to 255 bytes")
+            throw .invalidParam("A tag must be 1 to 255 bytes long")
         }
         return tag
     }
@@ -83,7 +83,7 @@ extension Call {
             guard tags != before.value else { return }
             let content = (["tags": .object(tags)] as JSONValue).serialized()
             guard content.count <= settings.limits.accountDataBodyBytes else {
-                throw MatrixError.tooLarge("The tags of this room are too large together")
+                throw MatrixError.tooLarge("The tags of this room exceed the total size limit")
             }
             try await perform(
                 .setAccountData(

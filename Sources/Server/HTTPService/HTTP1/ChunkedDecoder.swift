@@ -91,12 +91,12 @@ package struct ChunkedDecoder {
         let start = index
         var end = start
         while end < bytes.count, bytes[end] != 0x0d {
-            guard bytes[end] != 0x0a else { throw .malformed("a line ends without CR LF") }
+            guard bytes[end] != 0x0a else { throw .malformed("a line does not end with CRLF") }
             end += 1
         }
-        guard end - start <= max(bytesMax, 0) else { throw .malformed("bad chunk framing") }
+        guard end - start <= max(bytesMax, 0) else { throw .malformed("invalid chunk framing") }
         guard end + 1 < bytes.count else { return nil }
-        guard bytes[end + 1] == 0x0a else { throw .malformed("a stray carriage return") }
+        guard bytes[end + 1] == 0x0a else { throw .malformed("unexpected carriage return") }
         index = end + 2
         return start..<end
     }
@@ -107,11 +107,11 @@ package struct ChunkedDecoder {
         var rest = line
         while let byte = rest.first, let digit = hexDigit(byte) {
             digits += 1
-            guard digits <= 8 else { throw .malformed("a chunk size is too long") }
+            guard digits <= 8 else { throw .malformed("the chunk size is too long") }
             value = value << 4 | Int(digit)
             rest.removeFirst()
         }
-        guard digits > 0 else { throw .malformed("a chunk size is no number") }
+        guard digits > 0 else { throw .malformed("the chunk size is not a hexadecimal number") }
         while !rest.isEmpty {
             guard skipExtension(&rest) else { throw .malformed("invalid chunk size or extension") }
         }

@@ -38,7 +38,7 @@ package struct HeadParser {
         var parser = HeadParser(head)
         let line = try parser.requestLine()
         try parser.readFields(from: line.end)
-        if line.minorVersion == 1, parser.host == nil { throw .malformed("no Host field") }
+        if line.minorVersion == 1, parser.host == nil { throw .malformed("missing Host header") }
         let framing = try parser.framing(minorVersion: line.minorVersion)
         // HTTP/1.0 clients get one answer per connection: no proxy worth its name needs more.
         let keepsAlive = !parser.closes && line.minorVersion == 1
@@ -71,19 +71,19 @@ package struct HeadParser {
     private func requestLine() throws(HTTPFault) -> RequestLine {
         guard let lineEnd = head.firstIndex(of: 0x0d), head[lineEnd + 1] == 0x0a,
             let methodEnd = head[..<lineEnd].firstIndex(of: 0x20), methodEnd > 0
-        else { throw .malformed("no request line") }
+        else { throw .malformed("invalid request line") }
         guard head[..<methodEnd].allSatisfy(isTokenByte) else {
-            throw .malformed("the method is no token")
+            throw .malformed("invalid method")
         }
         let targetStart = methodEnd + 1
         guard let targetEnd = head[targetStart..<lineEnd].firstIndex(of: 0x20),
             targetEnd > targetStart
-        else { throw .malformed("no request target") }
+        else { throw .malformed("missing request target") }
         // One version is eight bytes, so a second blank cannot hide in it.
         let version = head[(targetEnd + 1)..<lineEnd]
         guard version.count == 8, version.dropLast().elementsEqual("HTTP/1.".utf8),
             let minor = version.last, minor == 0x30 || minor == 0x31
-        else { throw .malformed("only HTTP/1.0 and HTTP/1.1 are spoken here") }
+        else { throw .malformed("unsupported HTTP version; expected HTTP/1.0 or HTTP/1.1") }
         let (path, query) = try TargetParser.split(head, targetStart..<targetEnd)
         return RequestLine(
             method: HTTPMethod(head[..<methodEnd]),
@@ -101,14 +101,14 @@ package struct HeadParser {
             fields.append(field)
             try note(field)
         }
-        guard index + 2 == head.count else { throw .malformed("a stray carriage return") }
+        guard index + 2 == head.count else { throw .malformed("unexpected carriage return") }
     }
 
     /// Remembers the fields that frame the message; each of them may come once.
     private mutating func note(_ field: HeaderField) throws(HTTPFault) {
         switch field.name.count {
         case 4 where field.isNamed("host", in: head):
-            guard host == nil else { throw .malformed("two Host fields") }
+            guard host == nil else { throw .malformed("duplicate Host header") }
             host = field
         case 6 where field.isNamed("expect", in: head):
             expect = field
@@ -118,11 +118,11 @@ package struct HeadParser {
                 if equalsLowercased(name, "close") { closes = true }
             }
         case 14 where field.isNamed("content-length", in: head):
-            guard contentLength == nil else { throw .malformed("two Content-Length fields") }
+            guard contentLength == nil else { throw .malformed("duplicate Content-Length header") }
             contentLength = field
         case 17 where field.isNamed("transfer-encoding", in: head):
             guard transferEncoding == nil else {
-                throw .malformed("two Transfer-Encoding fields")
+                throw .malformed("duplicate Transfer-Encoding header")
             }
             transferEncoding = field
         default:
@@ -133,17 +133,19 @@ package struct HeadParser {
     private func framing(minorVersion: Int) throws(HTTPFault) -> BodyFraming {
         if let transferEncoding {
             guard contentLength == nil else {
-                throw .malformed("both Content-Length and Transfer-Encoding")
+                throw .malformed("Content-Length and Transfer-Encoding must not be used together")
             }
-            guard minorVersion == 1 else { throw .malformed("Transfer-Encoding in HTTP/1.0") }
+            guard minorVersion == 1 else {
+                throw .malformed("Transfer-Encoding is not allowed in HTTP/1.0")
+            }
             guard equalsLowercased(head[transferEncoding.value], "chunked") else {
-                throw .malformed("only the chunked transfer coding is known")
+                throw .malformed("unsupported Transfer-Encoding; only chunked is supported")
             }
             return .chunked
         }
         guard let contentLength else { return .none }
         guard let length = Self.decimal(head[contentLength.value]) else {
-            throw .malformed("Content-Length is no number")
+            throw .malformed("invalid Content-Length header")
         }
         return .length(length)
     }
@@ -179,7 +181,9 @@ enum TargetParser {
         for index in target {
             let byte = head[index]
             guard byte > 0x20, byte < 0x7f, byte != 0x23 else {
-                throw .malformed("a byte of the target should be percent-encoded")
+                throw .malformed(
+                    "the request target contains a character that must be percent-encoded"
+                )
             }
         }
         var pathStart = target.lowerBound
@@ -202,7 +206,7 @@ enum TargetParser {
             return head[authority..<target.upperBound].firstIndex { $0 == 0x2f || $0 == 0x3f }
                 ?? target.upperBound
         }
-        throw .malformed("the target is no path")
+        throw .malformed("the request target is not an absolute path")
     }
 }
 
@@ -214,7 +218,7 @@ enum FieldParser {
         while isTokenByte(bytes[index]) { index += 1 }
         // A blank here is an obs-fold (at the start) or hides the name from other parsers.
         guard index > start, bytes[index] == 0x3a else {
-            throw .malformed("a field name is no token")
+            throw .malformed("invalid header name")
         }
         let name = start..<index
         index += 1
@@ -224,12 +228,12 @@ enum FieldParser {
         while bytes[index] != 0x0d {
             let byte = bytes[index]
             guard byte >= 0x20 && byte != 0x7f || byte == 0x09 else {
-                throw .malformed("a control byte in a field")
+                throw .malformed("a header value contains a control character")
             }
             index += 1
             if byte != 0x20, byte != 0x09 { valueEnd = index }
         }
-        guard bytes[index + 1] == 0x0a else { throw .malformed("a stray carriage return") }
+        guard bytes[index + 1] == 0x0a else { throw .malformed("unexpected carriage return") }
         index += 2
         return HeaderField(name: name, value: valueStart..<valueEnd)
     }

@@ -30,7 +30,7 @@ package struct HeadScanner {
             }
             // A bare line feed means different requests to different parsers: never guess.
             guard scanned > lineStart, bytes[scanned - 1] == 0x0d else {
-                return .failed(.malformed("a line ends without CR LF"))
+                return .failed(.malformed("a line does not end with CRLF"))
             }
             let lineBytes = scanned - 1 - lineStart
             scanned += 1

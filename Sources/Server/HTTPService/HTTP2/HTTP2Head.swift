@@ -15,7 +15,7 @@ struct HTTP2Head {
         var builder = Builder()
         for (name, value, _) in headers { try builder.add(name, value, settings) }
         guard let method = builder.method, let path = builder.path else {
-            throw .malformed("no method or no path")
+            throw .malformed("missing :method or :path pseudo-header")
         }
         let (pathRange, queryRange) = try TargetParser.split(builder.head, path)
         let request = HTTPRequest(
@@ -49,7 +49,7 @@ struct HTTP2Head {
             case ":authority": try addField("host", value, settings)
             case _ where name.utf8.first == 0x3a: break
             case "connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade":
-                throw .malformed("a field of HTTP/1 connections")
+                throw .malformed("connection-specific headers are not allowed in HTTP/2")
             default: try addField(name, value, settings)
             }
         }
@@ -61,7 +61,7 @@ struct HTTP2Head {
             guard value.utf8.count <= settings.requestLineBytesMax else {
                 throw .requestLineTooLong
             }
-            guard !value.isEmpty else { throw .malformed("an empty path") }
+            guard !value.isEmpty else { throw .malformed("empty :path pseudo-header") }
             path = append(value)
         }
 
@@ -75,15 +75,15 @@ struct HTTP2Head {
             guard headerBytes <= settings.headerBytesMax, fields.count < settings.headerCountMax
             else { throw .headersTooLarge }
             guard !name.isEmpty, name.utf8.allSatisfy(isTokenByte) else {
-                throw .malformed("a field name is no token")
+                throw .malformed("invalid header name")
             }
             guard value.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f || $0 == 0x09 }) else {
-                throw .malformed("a control byte in a field")
+                throw .malformed("a header value contains a control character")
             }
             let field = HeaderField(name: append(name), value: append(value))
             if name == "content-length" {
                 guard contentLength == nil, let length = HeadParser.decimal(head[field.value])
-                else { throw .malformed("Content-Length is no number, or is there twice") }
+                else { throw .malformed("invalid or duplicate Content-Length header") }
                 contentLength = length
             }
             fields.append(field)

@@ -52,13 +52,16 @@ package enum HTTPFault: Error, Sendable, Equatable {
             case .tooManyCombiningMarks:
                 ("M_INVALID_PARAM", "The request contains \(CombiningMarks.violation)")
             case .unknownPath: ("M_UNRECOGNIZED", "Unrecognized request")
-            case .wrongMethod: ("M_UNRECOGNIZED", "This path does not take this method")
+            case .wrongMethod:
+                ("M_UNRECOGNIZED", "This endpoint does not support the request method")
             case .requestLineTooLong: ("M_TOO_LARGE", "The request line is too long")
-            case .headersTooLarge: ("M_TOO_LARGE", "The request header is too large")
-            case .bodyTooLarge(let bytesMax): ("M_TOO_LARGE", "At most \(bytesMax) bytes here")
-            case .tooSlow: ("M_UNKNOWN", "The request came too slowly")
-            case .unsupportedExpectation: ("M_UNKNOWN", "Only 100-continue can be expected")
-            case .overloaded: ("M_LIMIT_EXCEEDED", "The server is overloaded, try again")
+            case .headersTooLarge: ("M_TOO_LARGE", "The request headers are too large")
+            case .bodyTooLarge(let bytesMax):
+                ("M_TOO_LARGE", "The request body must not be larger than \(bytesMax) bytes")
+            case .tooSlow: ("M_UNKNOWN", "Timed out while receiving the request")
+            case .unsupportedExpectation:
+                ("M_UNKNOWN", "Unsupported Expect header. Only 100-continue is supported.")
+            case .overloaded: ("M_LIMIT_EXCEEDED", "The server is overloaded. Try again later.")
             case .unanswered: ("M_UNKNOWN", "Internal server error")
             }
         return Array("{\"errcode\":\"\(code)\",\"error\":\"\(text)\"}".utf8)

@@ -57,10 +57,14 @@ final class TLSCertificates: Sendable {
         let fresh = try Self.load(settings)
         let now = time(nil)
         guard fresh.dates.end > now else {
-            throw TLSError(description: "expired: \(settings.certificateChainPath)")
+            throw TLSError(
+                description: "the certificate \(settings.certificateChainPath) has expired"
+            )
         }
         guard fresh.dates.begin <= now else {
-            throw TLSError(description: "not valid yet: \(settings.certificateChainPath)")
+            throw TLSError(
+                description: "the certificate \(settings.certificateChainPath) is not valid yet"
+            )
         }
         current.withLock { $0 = fresh }
     }
@@ -70,7 +74,7 @@ final class TLSCertificates: Sendable {
     ) throws -> (context: NIOSSLContext, dates: CertificateDates) {
         let chain = try NIOSSLCertificate.fromPEMFile(settings.certificateChainPath)
         guard let leaf = chain.first else {
-            throw TLSError(description: "no certificate in \(settings.certificateChainPath)")
+            throw TLSError(description: "no certificate found in \(settings.certificateChainPath)")
         }
         let dates = CertificateDates(
             begin: Int(leaf.notValidBefore),

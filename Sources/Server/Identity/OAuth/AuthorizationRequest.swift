@@ -33,7 +33,10 @@ package struct AuthorizationRequest: Sendable, Hashable {
             let text = fields["code_challenge"], text.utf8.count == 43,
             let challenge = Base64.decode(text, urlSafe: true)
         else {
-            throw OAuthRefusal(.invalidRequest, "A code_challenge with the method S256 is needed")
+            throw OAuthRefusal(
+                .invalidRequest,
+                "code_challenge is required, and code_challenge_method must be S256"
+            )
         }
         switch fields["response_mode"] {
         case nil, "query": isFragment = false
@@ -43,7 +46,7 @@ package struct AuthorizationRequest: Sendable, Hashable {
         state = fields["state"]
         nonce = fields["nonce"]
         guard (state ?? "").utf8.count + (nonce ?? "").utf8.count <= Self.bytesMax else {
-            throw OAuthRefusal(.invalidRequest, "state and nonce are too long")
+            throw OAuthRefusal(.invalidRequest, "state or nonce is too long")
         }
         scope = try OAuthScope(try fields.need("scope"))
         self.client = Digest(of: Array(client.utf8))
@@ -65,7 +68,7 @@ package struct AuthorizationRequest: Sendable, Hashable {
     init(from reader: inout ByteReader) throws {
         client = Digest(try reader.raw(Digest.count))
         guard let redirect = RedirectAddress(try reader.string()) else {
-            throw DecodeError.invalid("no answer may go there")
+            throw DecodeError.invalid("invalid redirect URI")
         }
         self.redirect = redirect
         isFragment = try reader.bool()

@@ -33,17 +33,23 @@ package struct OAuthClient: Sendable, Hashable {
             throw refused(error.message)
         }
         guard let website = website.flatMap({ RedirectAddress($0) }), case .site = website.target
-        else { throw refused("client_uri must be an https address") }
+        else { throw refused("client_uri must be an HTTPS URL") }
         guard ["web", "native"].contains(type ?? "web") else {
             throw refused("application_type must be web or native")
         }
         guard method ?? "none" == "none" else {
-            throw refused("Clients have no secret here: token_endpoint_auth_method must be none")
+            throw refused(
+                "token_endpoint_auth_method must be none because this server supports only public clients"
+            )
         }
         guard grants?.contains("authorization_code") ?? true, responses?.contains("code") ?? true
-        else { throw refused("Only the grant authorization_code begins a login here") }
+        else {
+            throw refused(
+                "grant_types must include authorization_code, and response_types must include code"
+            )
+        }
         guard let addresses, (1...Self.addressesMax).contains(addresses.count) else {
-            throw refused("redirect_uris must hold 1 to \(Self.addressesMax) addresses")
+            throw refused("redirect_uris must contain 1 to \(Self.addressesMax) URIs")
         }
         var redirects: [RedirectAddress] = []
         for address in addresses {
@@ -52,7 +58,7 @@ package struct OAuthClient: Sendable, Hashable {
             else {
                 throw OAuthRefusal(
                     .invalidRedirectURI,
-                    "A redirect URI is neither on the client's own website nor, for a native app, on this device"
+                    "Each redirect URI must be an HTTPS URL on the domain of client_uri. A native client may also use a loopback address or a private-use URI scheme."
                 )
             }
             redirects.append(redirect)
@@ -93,7 +99,10 @@ package struct OAuthClient: Sendable, Hashable {
         guard let address = RedirectAddress(text),
             redirects.contains(where: { address.isSame(as: $0) })
         else {
-            throw OAuthRefusal(.invalidRedirectURI, "This redirect URI is not registered")
+            throw OAuthRefusal(
+                .invalidRedirectURI,
+                "The redirect URI is not registered for this client"
+            )
         }
         return address
     }

@@ -35,7 +35,7 @@ package struct OAuthFields: Sendable {
         // An empty one counts as left out.
         for (name, value) in items where !value.isEmpty {
             guard values.updateValue(value, forKey: name) == nil else {
-                throw OAuthRefusal(.invalidRequest, "A field comes twice")
+                throw OAuthRefusal(.invalidRequest, "The request contains a duplicate parameter")
             }
         }
     }

@@ -33,7 +33,7 @@ package struct OAuthScope: Sendable, Hashable {
         else {
             throw OAuthRefusal(
                 .invalidScope,
-                "The scope must name urn:matrix:client:api:* and one urn:matrix:client:device:ID"
+                "The scope must include urn:matrix:client:api:* and exactly one urn:matrix:client:device:<device ID>"
             )
         }
         self.device = device

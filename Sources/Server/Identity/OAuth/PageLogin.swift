@@ -127,7 +127,7 @@ extension PageLogin.Purpose {
             self = .client(name: try reader.string(), try AuthorizationRequest(from: &reader))
         case 2:
             guard let address = RedirectAddress(olderClient: try reader.string()) else {
-                throw DecodeError.invalid("no answer may go there")
+                throw DecodeError.invalid("invalid redirect URI")
             }
             self = .olderClient(address)
         case 3: self = .account(PageLogin.Account(rawValue: try reader.u8()) ?? .everything)

@@ -47,7 +47,9 @@ struct AuthenticatorData: Sendable {
         // Who made it: without attestation anybody says anything.
         _ = try reader.raw(16)
         let count = Int(try reader.u16())
-        guard (1...idBytesMax).contains(count) else { throw .invalid("an ID of \(count) bytes") }
+        guard (1...idBytesMax).contains(count) else {
+            throw .invalid("invalid credential ID length: \(count) bytes")
+        }
         let id = Array(try reader.raw(count))
         let start = bytes.count - reader.remaining
         try reader.skipCBOR()

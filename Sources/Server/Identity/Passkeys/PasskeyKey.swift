@@ -23,7 +23,7 @@ struct PasskeyKey: Sendable, Hashable {
             for _ in 0..<(try reader.cborMap(limit: 8)) {
                 let name = try reader.cborInteger()
                 guard numbers[name] == nil, strings[name] == nil else {
-                    throw DecodeError.invalid("a name comes twice")
+                    throw DecodeError.invalid("duplicate CBOR map key")
                 }
                 if reader.isAtCBORString {
                     strings[name] = try reader.cborBytes()
@@ -106,21 +106,25 @@ extension ByteReader {
     /// How many pairs follow.
     mutating func cborMap(limit: Int) throws(DecodeError) -> Int {
         let (major, count) = try cborHead()
-        guard major == .map, count <= UInt64(limit) else { throw .invalid("no map, or too large") }
+        guard major == .map, count <= UInt64(limit) else {
+            throw .invalid("expected a CBOR map within the size limit")
+        }
         return Int(count)
     }
 
     mutating func cborInteger() throws(DecodeError) -> Int64 {
         let (major, value) = try cborHead()
         guard let number = Int64(exactly: value), major == .positive || major == .negative else {
-            throw .invalid("no number, or too large")
+            throw .invalid("expected a CBOR integer within range")
         }
         return major == .positive ? number : -1 - number
     }
 
     mutating func cborBytes() throws(DecodeError) -> ArraySlice<UInt8> {
         let (major, count) = try cborHead()
-        guard major == .bytes, count <= UInt64(remaining) else { throw .invalid("no bytes") }
+        guard major == .bytes, count <= UInt64(remaining) else {
+            throw .invalid("expected a CBOR byte string")
+        }
         return try raw(Int(count))
     }
 
@@ -131,13 +135,17 @@ extension ByteReader {
         switch major {
         case .positive, .negative, .simple: return
         case .bytes, .text:
-            guard value <= UInt64(remaining) else { throw .invalid("longer than all") }
+            guard value <= UInt64(remaining) else {
+                throw .invalid("CBOR length exceeds the input")
+            }
             _ = try raw(Int(value))
         case .list, .map:
             // Each item takes a byte at least.
-            guard depth > 0, value <= UInt64(remaining) else { throw .invalid("too much") }
+            guard depth > 0, value <= UInt64(remaining) else {
+                throw .invalid("CBOR value is too large or nested too deeply")
+            }
             for _ in 0..<(major == .map ? 2 * value : value) { try skipCBOR(depth: depth - 1) }
-        case .tag: throw .invalid("authenticators write no tags")
+        case .tag: throw .invalid("CBOR tags are not allowed")
         }
     }
 }

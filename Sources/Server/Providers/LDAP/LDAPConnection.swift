@@ -184,7 +184,7 @@ final class LDAPConnection: @unchecked Sendable {
 
     /// What went wrong in the words of libldap, and of whoever is on the other side.
     private func words(_ result: Int32) -> String {
-        guard !socket.isCut else { return "no answer in time" }
+        guard !socket.isCut else { return "timed out" }
         var diagnosis: UnsafeMutablePointer<CChar>?
         ldap_get_option(handle, LDAP_OPT_DIAGNOSTIC_MESSAGE, &diagnosis)
         defer { ldap_memfree(diagnosis) }

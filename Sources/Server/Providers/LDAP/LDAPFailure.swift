@@ -47,26 +47,30 @@ package struct LDAPFailure: Error, Sendable, Equatable, CustomStringConvertible 
 
     private var advice: String {
         switch cause {
-        case .away: "the directory does not answer: see that it runs, and `ldap.addresses`"
+        case .away:
+            "the LDAP server is unreachable; check that it is running and that `ldap.uris` is correct"
         case .insecure:
-            "no TLS with the directory: its certificate must be for the host in `ldap.addresses`, "
-                + "and signed by somebody in `ldap.ca_file`"
-        case .noAuthorities: "`ldap.ca_file` cannot be read, or holds no certificate"
+            "cannot establish TLS with the LDAP server; its certificate must match the host in "
+                + "`ldap.uris` and be signed by a CA in `ldap.ca_file`"
+        case .noAuthorities: "`ldap.ca_file` cannot be read or contains no certificate"
         case .searcherRefused:
-            "the directory does not let the server in: see `ldap.bind_dn` and its password"
-        case .badFilter: "the directory does not understand `ldap.filter`"
+            "the LDAP server rejected the service account; check `ldap.bind_dn` and its password"
+        case .badFilter: "an LDAP search filter is invalid; check `ldap.filter` and `ldap.roles`"
         case .noBase:
-            "there is no `ldap.base` in the directory, or `ldap.bind_dn` may not search it"
+            "`ldap.base` does not exist on the LDAP server, or `ldap.bind_dn` has no permission "
+                + "to search it"
         case .nobody:
-            "nobody in the directory passes `ldap.filter`, or `ldap.bind_dn` may not see them"
+            "no LDAP entry matches `ldap.filter`, or `ldap.bind_dn` has no permission to read "
+                + "the matching entries"
         case .noIdentifier:
-            "`ldap.bind_dn` cannot read `ldap.id_attribute` of people, or they have none"
+            "an LDAP entry lacks the attribute in `ldap.id_attribute`, or `ldap.bind_dn` has no "
+                + "permission to read that attribute"
         case .ambiguous:
-            "several people in the directory have the same name: make `ldap.filter` narrower"
+            "several LDAP entries match the same user; make `ldap.filter` more restrictive"
         case .tooMany:
-            "the directory tells too few people at once: see its limits for `ldap.bind_dn`"
-        case .busy: "too many people ask the directory at once"
-        case .other: "the directory refused to answer"
+            "an LDAP search exceeded the server's size limit; raise the limit for `ldap.bind_dn`"
+        case .busy: "too many LDAP requests are queued; try again later"
+        case .other: "the LDAP server returned an error"
         }
     }
 }

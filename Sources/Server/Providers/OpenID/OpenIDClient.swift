@@ -37,7 +37,7 @@ package final class OpenIDClient: Sendable {
         self.clocks = clocks
         let metadata = Fetched(now: clocks.monotonic) { () async throws(OpenIDFailure) in
             guard let url = provider.metadataURL else {
-                throw .unavailable("the issuer is no address")
+                throw .unavailable("`issuer` is not a valid URL")
             }
             let answer = try await Self.json(provider.request(.get, url), by: egress)
             return try ProviderMetadata(answer, of: provider)
@@ -136,8 +136,10 @@ package final class OpenIDClient: Sendable {
         switch (try? Self.parsed(answer))?["error"]?.string {
         case "invalid_grant": throw .refused(.code)
         case "invalid_client", "unauthorized_client":
-            throw .unavailable("the provider does not take this server's client ID and secret")
-        default: throw .unavailable("the provider's token endpoint answers \(answer.status)")
+            throw .unavailable(
+                "the provider rejected the client credentials; check `client_id` and `client_secret`"
+            )
+        default: throw .unavailable("the provider's token endpoint returned HTTP \(answer.status)")
         }
     }
 
@@ -199,25 +201,26 @@ package final class OpenIDClient: Sendable {
     ) async throws(OpenIDFailure) -> JSONValue {
         let answer = try await call(request, by: egress)
         guard answer.status == 200 else {
-            throw .unavailable("the provider answers \(answer.status)")
+            throw .unavailable("the provider returned HTTP \(answer.status)")
         }
         return try parsed(answer)
     }
 
     private static func parsed(_ answer: EgressAnswer) throws(OpenIDFailure) -> JSONValue {
         do throws(JSONError) { return try JSONValue(parsing: answer.body, limits: limits) } catch {
-            throw .unavailable("the provider does not answer in JSON")
+            throw .unavailable("the provider's response is not valid JSON")
         }
     }
 
     private static func reason(for failure: EgressFailure) -> String {
         switch failure {
-        case .notAllowed: "the provider's address is inside, and may not be"
-        case .unknownHost: "nobody knows the provider's host"
-        case .unreachable(let why): "the provider cannot be reached: \(why)"
-        case .timedOut: "the provider does not answer in time"
-        case .tooLarge: "the provider's answer is too long"
-        case .stopped: "this server is stopping"
+        case .notAllowed:
+            "the provider's address is not allowed; if the issuer is on a private network, set `allow_private_address`"
+        case .unknownHost: "cannot resolve the provider's host name"
+        case .unreachable(let why): "cannot connect to the provider: \(why)"
+        case .timedOut: "the request to the provider timed out"
+        case .tooLarge: "the provider's response is too large"
+        case .stopped: "this node is shutting down"
         }
     }
 }

@@ -11,25 +11,25 @@ package enum OpenIDFailure: Error, Hashable, Sendable {
         switch self {
         case .unavailable(let reason): reason
         case .refused(let flaw): flaw.rawValue
-        case .declined: "the provider sent them back without a login"
+        case .declined: "the login was cancelled or denied at the provider"
         }
     }
 }
 
 /// What is wrong with a token or an answer of a provider.
 package enum TokenFlaw: String, Error, Hashable, Sendable, CaseIterable {
-    case malformed = "it is no signed token"
-    case algorithm = "it is signed by an algorithm that this key or this server does not have"
-    case unknownKey = "it is signed with a key that the provider has not published"
-    case signature = "its signature is wrong"
-    case issuer = "it is of another issuer"
-    case audience = "it is for another client"
-    case expired = "it is over, unless one of the two clocks is wrong"
-    case future = "it is of the future: one of the two clocks is wrong"
-    case nonce = "it answers another request"
-    case subject = "it does not say who it is about"
-    case stale = "they logged in long before, and were to do it anew"
-    case event = "it is no word of a logout"
-    case code = "the provider does not know the code"
-    case provider = "it came to the address of another provider"
+    case malformed = "the token is not a valid signed JWT"
+    case algorithm = "the token's signature algorithm is unsupported or does not match the key"
+    case unknownKey = "the token's signing key is not in the provider's JWKS"
+    case signature = "the token's signature is invalid"
+    case issuer = "the issuer (iss) does not match the `issuer` setting"
+    case audience = "the token's audience (aud) does not match the `client_id` setting"
+    case expired = "the token has expired; check the clocks of this node and the provider"
+    case future = "the token is not valid yet; check the clocks of this node and the provider"
+    case nonce = "the token's nonce does not match the login request"
+    case subject = "the token has no valid subject (sub)"
+    case stale = "the provider did not re-authenticate the user as requested (auth_time)"
+    case event = "the token is not a valid back-channel logout token"
+    case code = "the provider rejected the authorization code"
+    case provider = "the response arrived at the redirect URI of a different provider"
 }

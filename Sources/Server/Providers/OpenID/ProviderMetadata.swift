@@ -17,13 +17,19 @@ struct ProviderMetadata: Sendable {
 
     init(_ value: JSONValue, of provider: OpenIDProvider) throws(OpenIDFailure) {
         guard value["issuer"]?.string?.sameBytes(as: provider.issuer) == true else {
-            throw .unavailable("the provider names another issuer than the configuration")
+            throw .unavailable(
+                "the issuer in the provider's discovery document differs from the `issuer` setting"
+            )
         }
         func url(_ name: String) -> EgressURL? { value[name]?.string.flatMap { EgressURL($0) } }
         guard let login = value["authorization_endpoint"]?.string, let page = EgressURL(login),
             page.isSecure || provider.isOwn(page),
             let token = url("token_endpoint"), let keys = url("jwks_uri")
-        else { throw .unavailable("the provider does not say where to log in") }
+        else {
+            throw .unavailable(
+                "the provider's discovery document lacks a valid authorization_endpoint, token_endpoint or jwks_uri"
+            )
+        }
         self.login = login
         self.token = token
         self.keys = keys

@@ -30,7 +30,11 @@ extension ReadView {
                 let theirs = Set(try rooms(of: userID))
                 guard !theirs.isEmpty,
                     try rooms(of: requester.userID).contains(where: { theirs.contains($0) })
-                else { throw MatrixError.forbidden("You are not allowed to see their presence") }
+                else {
+                    throw MatrixError.forbidden(
+                        "You do not have permission to see this user's presence"
+                    )
+                }
             }
             let seen =
                 service.presence?.seen(userID)

@@ -89,7 +89,7 @@ extension ReadView {
         to last: String
     ) throws(MatrixError) -> DeviceSection {
         guard let from = StreamToken(first), let to = StreamToken(last) else {
-            throw MatrixError.invalidParam("from and to must be tokens of a sync")
+            throw MatrixError.invalidParam("from and to must be sync tokens from this server")
         }
         let user = requester.userID
         return try answering {

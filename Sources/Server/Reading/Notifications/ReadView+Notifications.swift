@@ -67,7 +67,7 @@ extension ReadView {
     private func time(_ token: String?) throws(MatrixError) -> UInt64? {
         guard let token, !token.isEmpty else { return nil }
         guard let time = UInt64(token) else {
-            throw .invalidParam("This is no token of this server")
+            throw .invalidParam("Invalid pagination token")
         }
         return time
     }

@@ -31,9 +31,9 @@ package struct PublicRoomsRequest: Sendable {
 
     /// The body of the `POST`; an empty object asks for everything.
     package init(body: JSONView) throws(MatrixError) {
-        guard body.isObject else { throw .badJSON("The body must be an object") }
+        guard body.isObject else { throw .badJSON("The request body must be a JSON object") }
         if let limit = try body.integer("limit") {
-            guard limit >= 0 else { throw .badJSON("limit must be a number from 0") }
+            guard limit >= 0 else { throw .badJSON("limit must be a non-negative integer") }
             self.limit = Int(clamping: limit)
         }
         since = try body.text("since")
@@ -186,7 +186,11 @@ extension ReadView {
         guard let token, !token.isEmpty else { return 0 }
         guard token.utf8.first == UInt8(ascii: "o"), let offset = Int(token.dropFirst()),
             offset >= 0
-        else { throw .invalidParam("since is no token of this directory") }
+        else {
+            throw .invalidParam(
+                "Invalid since parameter: not a pagination token from this room directory"
+            )
+        }
         return offset
     }
 
@@ -300,7 +304,7 @@ extension ReadView {
             guard try aliases(of: roomID).count < settings.aliasesMax else {
                 throw MatrixError(
                     .userLimitExceeded,
-                    "A room has at most \(settings.aliasesMax) aliases",
+                    "A room may have at most \(settings.aliasesMax) aliases",
                     fields: [JSONValue.Member("info_uri", "about:blank")]
                 )
             }

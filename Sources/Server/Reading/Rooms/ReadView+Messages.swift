@@ -233,7 +233,7 @@ extension ReadView {
         } catch let error as MatrixError {
             throw error
         } catch {
-            throw .invalidParam("filter is not a JSON object")
+            throw .invalidParam("filter must be a JSON object")
         }
     }
 
@@ -246,7 +246,7 @@ extension ReadView {
     ) throws(MatrixError) -> StreamPosition? {
         guard let text, !text.isEmpty else { return nil }
         guard let token = PageToken(text) else {
-            throw .invalidParam("This is no token of this server")
+            throw .invalidParam("Invalid pagination token")
         }
         guard let position = token.position(in: access.rows.reader.partition) else { return other }
         return min(end, StreamPosition(position))

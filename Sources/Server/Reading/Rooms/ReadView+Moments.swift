@@ -32,7 +32,7 @@ extension ReadView {
             }
             guard let found else {
                 throw MatrixError.notFound(
-                    "There is no event \(isForward ? "after" : "before") this moment"
+                    "No event found \(isForward ? "after" : "before") the given timestamp"
                 )
             }
             var writer = JSONWriter()

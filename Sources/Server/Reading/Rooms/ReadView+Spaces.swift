@@ -89,7 +89,7 @@ extension ReadView {
                 guard let room = try portrait(of: id), try mayKnow(of: room, requester.userID)
                 else {
                     guard depth > 0 else {
-                        throw MatrixError.forbidden("You may not know of this room")
+                        throw MatrixError.forbidden("You do not have permission to view this room")
                     }
                     continue
                 }
@@ -168,7 +168,9 @@ extension ReadView {
         try answering {
             guard let room = try portrait(of: roomID), try mayKnow(of: room, requester.userID)
             else {
-                throw MatrixError.notFound("There is no such room, or you may not know of it")
+                throw MatrixError.notFound(
+                    "Room not found, or you do not have permission to view it"
+                )
             }
             var writer = JSONWriter(reserving: 512)
             writer.beginObject()

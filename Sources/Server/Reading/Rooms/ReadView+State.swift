@@ -35,7 +35,7 @@ extension ReadView {
         try answering {
             let access = try access(roomID, requester)
             guard let event = try access.rows.state(type, stateKey, until: access.stateEnd) else {
-                throw MatrixError.notFound("The room has no such state")
+                throw MatrixError.notFound("State event not found")
             }
             guard format == "event" else { return Array(event.content) }
             var writer = JSONWriter(reserving: 1_024)
@@ -60,7 +60,9 @@ extension ReadView {
             var end = access.stateEnd ?? .end
             if let at, !at.isEmpty {
                 guard let token = PageToken(at) else {
-                    throw MatrixError.invalidParam("at is no token of this server")
+                    throw MatrixError.invalidParam(
+                        "Invalid at parameter: not a sync token from this server"
+                    )
                 }
                 if let position = token.position(in: access.rows.reader.partition) {
                     end = min(end, StreamPosition(position))
@@ -92,7 +94,9 @@ extension ReadView {
         _ name: String
     ) throws(MatrixError) -> Membership? {
         guard let text, !text.isEmpty else { return nil }
-        guard let word = Membership(text) else { throw .invalidParam("\(name) is no membership") }
+        guard let word = Membership(text) else {
+            throw .invalidParam("\(name) is not a valid membership value")
+        }
         return word
     }
 

@@ -202,7 +202,10 @@ extension ReadService {
         case .token(let token):
             token.incarnation == settings.incarnation ? SincePlace(token) : nil
         case .otherVersion: nil
-        case .garbage: throw MatrixError.invalidParam("since is no token of this server")
+        case .garbage:
+            throw MatrixError.invalidParam(
+                "Invalid since parameter: not a sync token from this server"
+            )
         }
     }
 
@@ -215,7 +218,7 @@ extension ReadService {
         case .unknown:
             throw MatrixError(
                 .unknownPosition,
-                "pos is none that this server gave this device",
+                "Unknown pos parameter. Restart the sync without pos.",
                 status: 400
             )
         }
@@ -253,7 +256,7 @@ extension ReadService {
                 limits: isInline ? JSONLimits() : .stored
             )
         } catch {
-            throw MatrixError.invalidParam("filter is neither an ID nor a JSON object")
+            throw MatrixError.invalidParam("filter must be a filter ID or a JSON object")
         }
         let filter = try SyncFilter(parsing: document.root)
         let made = FilterBox(filter, request.stateForm, bytes: content.count)
@@ -467,5 +470,5 @@ final class FilterCache: Sendable {
 }
 
 extension MatrixError {
-    static let noSuchFilter = MatrixError.invalidParam("No such filter")
+    static let noSuchFilter = MatrixError.invalidParam("Filter not found")
 }

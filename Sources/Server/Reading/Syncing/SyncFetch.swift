@@ -334,7 +334,7 @@ struct SyncFetch {
     func timelineBytes(after written: Int) throws(MatrixError) -> Int {
         guard written < service.settings.syncBytesEnd else {
             throw .tooLarge(
-                "This sync is too large: ask for fewer rooms or less state, or load members lazily"
+                "The sync response is too large. Request fewer rooms or less state, or enable lazy loading of members."
             )
         }
         return max(1, service.settings.syncBytesMax - written)

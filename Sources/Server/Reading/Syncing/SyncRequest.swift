@@ -106,7 +106,7 @@ package struct SyncRequest: Sendable {
     ) throws(MatrixError) {
         let timeout = query("timeout").flatMap { $0.isEmpty ? nil : $0 }
         if let timeout, Int64(timeout).map({ $0 < 0 }) ?? true {
-            throw .invalidParam("timeout must be a number of milliseconds from 0")
+            throw .invalidParam("timeout must be a non-negative number of milliseconds")
         }
         func flag(_ name: String) throws(MatrixError) -> Bool {
             switch query(name) {

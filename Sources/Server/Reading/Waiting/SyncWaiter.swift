@@ -436,7 +436,7 @@ private final class FirstOfTwo: Sendable {
 extension MatrixError {
     fileprivate static let behind = MatrixError(
         .unknown,
-        "This server is still catching up with another, try again",
+        "This server node is still catching up with the cluster. Try again.",
         status: 503
     )
 }

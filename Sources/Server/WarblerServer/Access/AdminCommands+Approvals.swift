@@ -31,7 +31,7 @@ extension AdminCommands {
     func cancelApproval(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         let (roles, asked) = (roles(request), try erasure(named: request))
         try waiting { try await roles.cancel(asked) }
-        return ["id": .string(asked.id), "state": "taken back"]
+        return ["id": .string(asked.id), "state": "cancelled"]
     }
 
     /// Where it breaks off, the erasure stays listed, and the same again finishes it.
@@ -40,7 +40,7 @@ extension AdminCommands {
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
         let (roles, asked) = (roles(request), try erasure(named: request))
-        let shown = try request.text("erases")
+        let shown = try request.text("target")
         try waiting { try await roles.approve(asked, of: shown) }
         let (_, erasure) = try followingErasure(progress) { () throws(AdminFailure) in
             try waiting { try await roles.carryOut(asked) }
@@ -62,12 +62,15 @@ extension AdminCommands {
         let others = try waiting { try await roles.secondPeople(for: asked.row) }
         let who =
             others.isEmpty
-            ? "there is no second person: from \(utc(milliseconds: asked.row.dueAt)) on, \(asked.row.asker) may run"
-            : "a second person runs"
+            ? """
+            There is no eligible approver. After \(utc(milliseconds: asked.row.dueAt)), \
+            \(asked.row.asker) can run
+            """
+            : "One of the approvers must run"
         let more: [AdminValue.Member] = [
-            .init("second_people", .array(others.map { .string($0) })),
+            .init("approvers", .array(others.map { .string($0) })),
             .init(
-                "next",
+                "next_step",
                 .string("\(who): warbler approval approve \(asked.id) '\(asked.row.subject)'")
             ),
         ]
@@ -76,11 +79,11 @@ extension AdminCommands {
 
     private static func members(of asked: WaitingErasure) -> [AdminValue.Member] {
         [
-            .init("id", .string(asked.id)), .init("erases", .string(asked.row.subject)),
-            .init("state", asked.row.isApproved ? "approved, not finished" : "waits"),
-            .init("asked_by", .string(asked.row.asker)),
-            .init("asked", .string(utc(milliseconds: asked.row.askedAt))),
-            .init("expires", .string(utc(milliseconds: asked.row.expiresAt))),
+            .init("id", .string(asked.id)), .init("target", .string(asked.row.subject)),
+            .init("state", asked.row.isApproved ? "approved" : "pending"),
+            .init("requested_by", .string(asked.row.asker)),
+            .init("requested_at", .integer(Int64(asked.row.askedAt))),
+            .init("expires_at", .integer(Int64(asked.row.expiresAt))),
         ]
     }
 }

@@ -9,15 +9,15 @@ import Reading
 extension AdminCommands {
     func showLists(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         let (lists, now) = (try latestLists(), gateway.time)
-        var members = [AdminValue.Member("lists", .array(lists.settled.flatMap(\.lines)))]
+        var members = [AdminValue.Member("rules", .array(lists.settled.flatMap(\.lines)))]
         if let trial = lists.trial(at: now) {
-            members.append(.init("on_trial", .array(trial.list.lines)))
+            members.append(.init("pending_confirmation", .array(trial.list.lines)))
             members.append(
-                .init("trial_seconds_left", .integer(Int64((trial.endsAt - now) / 1_000)))
+                .init("confirm_within_seconds", .integer(Int64((trial.endsAt - now) / 1_000)))
             )
         }
         if case .person(_, let address) = request.caller {
-            members.append(.init("your_address", .string(address)))
+            members.append(.init("client_address", .string(address)))
         }
         return .object(members)
     }
@@ -28,16 +28,26 @@ extension AdminCommands {
             listener: try request.choice("listener", of: Listener.allCases, \.name)
         )
         guard scope.role == nil || scope.listener != .metrics else {
-            throw .badArgument("nobody logs in for metrics: leave out the role")
+            throw .badArgument(
+                """
+                --role cannot be combined with --listener metrics, because metrics requests have \
+                no user.
+                """
+            )
         }
         guard let edit = try request.choice("edit", of: ChangeList.Edit.allCases, { "\($0)" })
         else {
-            throw .badArgument("`edit` is missing")
+            throw .badArgument("The argument `edit` is required.")
         }
         let named = request.arguments["networks"]?.array ?? []
         guard edit == .clear ? named.isEmpty : (1...ChangeList.networksMax).contains(named.count)
         else {
-            throw .badArgument("name 1 to \(ChangeList.networksMax) networks; none to clear a list")
+            throw .badArgument(
+                """
+                Specify 1 to \(ChangeList.networksMax) networks. Only `warbler access clear` \
+                takes no networks.
+                """
+            )
         }
         var networks: [Network] = []
         for one in named { networks.append(try Network(one.string ?? "")) }
@@ -45,19 +55,28 @@ extension AdminCommands {
         let change = ChangeList(scope, edit, Networks(networks), by: author)
         guard try submit(.changeList(change), to: .control) == ChangeList.onTrial, let author else {
             let summary = try latestLists()[scope].summary
-            return ["list": .string(scope.name), "networks": .string(summary), "on_trial": false]
+            return [
+                "scope": .string(scope.name), "summary": .string(summary),
+                "pending_confirmation": false,
+            ]
         }
         let warning = """
-            This locks you out: you come from \(author.address). It ends in a minute, unless \
-            `warbler access confirm` comes from an address that it lets in.
+            This change locks you out, because it blocks your address \(author.address). It will \
+            be reverted in 60 seconds unless you run `warbler access confirm` from an allowed \
+            address.
             """
-        return ["list": .string(scope.name), "on_trial": true, "warning": .string(warning)]
+        return [
+            "scope": .string(scope.name), "pending_confirmation": true, "warning": .string(warning),
+        ]
     }
 
     func confirmList(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         guard let origin = try origin(of: request) else {
             throw .badArgument(
-                "the local socket comes in under no list: confirm after `warbler login`, or make the change here"
+                """
+                A change cannot be confirmed on the local admin socket. Confirm it after `warbler \
+                login`, or repeat the change here, where it needs no confirmation.
+                """
             )
         }
         _ = try submit(.confirmList(ConfirmList(by: origin)), to: .control)
@@ -99,7 +118,9 @@ extension AdminRequest {
     ) throws(AdminFailure) -> Value? {
         guard let given = arguments[argument], given != .null else { return nil }
         guard let found = all.first(where: { name($0) == given.string }) else {
-            throw .badArgument("`\(argument)` is one of \(all.map(name).joined(separator: ", "))")
+            throw .badArgument(
+                "Invalid \(argument). Use one of: \(all.map(name).joined(separator: ", "))."
+            )
         }
         return found
     }
@@ -111,7 +132,10 @@ extension Network {
             let network = Network(range.bytes, prefixBits: range.prefixBits)
         else {
             throw .badArgument(
-                "\(text.prefix(64)) is no network: write its first address and its length, as in 10.1.0.0/16"
+                """
+                \(text.prefix(64)) is not a valid IP address or network. Write a network as its \
+                first address and prefix length, such as 10.1.0.0/16.
+                """
             )
         }
         self = network
@@ -121,10 +145,10 @@ extension Network {
 extension AccessList {
     fileprivate var lines: [AdminValue] {
         func line(_ rule: String, _ network: String) -> AdminValue {
-            ["list": .string(scope.name), "rule": .string(rule), "network": .string(network)]
+            ["scope": .string(scope.name), "rule": .string(rule), "network": .string(network)]
         }
         let allowing =
-            allowed.map { $0.all.isEmpty ? ["nowhere"] : $0.all.map(\.description) } ?? []
+            allowed.map { $0.all.isEmpty ? ["none"] : $0.all.map(\.description) } ?? []
         return allowing.map { line("allow", $0) } + denied.all.map { line("deny", $0.description) }
     }
 }

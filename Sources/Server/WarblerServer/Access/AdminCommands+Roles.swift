@@ -50,7 +50,7 @@ extension AdminCommands {
                     giving: request.roleGiven
                 )
             }
-            if rule.action == .erasePeople, !found.waits, let person = request.person {
+            if rule.action == .eraseUsers, !found.waits, let person = request.person {
                 found.waits = try await !gateway.mayEraseItself(person)
             }
             return Permit(role: found.holder?.role ?? .person, waits: found.waits)
@@ -75,7 +75,7 @@ extension AdminCommands {
     private func role(in request: AdminRequest) throws(AdminFailure) -> Role? {
         guard request.roleGiven != nil, !request.flag("admin") else {
             let names = Role.allCases.map(\.name).joined(separator: ", ")
-            throw .badArgument("there is no such role, but: \(names); or groups")
+            throw .badArgument("Unknown role. Use one of: \(names), groups.")
         }
         return Role(name: try request.text("role"))
     }
@@ -89,29 +89,32 @@ extension AdminCommands {
         let row = holder.row
         return [
             "user_id": .string(holder.userID), "role": .string(holder.role.name),
-            "by_groups_of": row.provider.isEmpty ? .null : .string(row.provider),
-            "patrons": .string(row.patrons.joined(separator: " ")),
+            "group_provider": row.provider.isEmpty ? .null : .string(row.provider),
+            "provisioned_by": .string(row.patrons.joined(separator: " ")),
             "note": holder.obstacle.map { .string($0.rawValue) } ?? .null,
         ]
     }
 
     func explainAccess(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         let (roles, who, name) = (
-            roles(request), try request.text("who"), try request.text("action")
+            roles(request), try request.text("user"), try request.text("permission")
         )
         guard let action = AccessAction(rawValue: name) ?? CommandRule.all[name]?.action else {
             let names = AccessAction.allCases.map(\.rawValue).joined(separator: ", ")
             throw .badArgument(
-                "that is no command, such as `user lock`, and none of the actions: \(names)"
+                """
+                Unknown command or permission. Specify a command, such as `user lock`, or one of: \
+                \(names).
+                """
             )
         }
         if request.arguments["role"]?.string != nil { _ = try role(in: request) }
-        let on = request.arguments["on"]?.string
+        let on = request.arguments["target"]?.string
         let (holder, verdict) = try waiting {
             let holder = try await roles.holder(named: who)
             if holder.userID != request.person { try await roles.require(.readAccess) }
             // It tells their role.
-            if on != nil { try await roles.require(.readPeople) }
+            if on != nil { try await roles.require(.readUsers) }
             var subject: RoleHolder?
             if let on {
                 subject = try await roles.holder(named: on)
@@ -125,12 +128,13 @@ extension AdminCommands {
             let list = try list(keeping: holder.role, from: action, at: address)
         {
             may = .no
-            reason += "; but the list for \(list) keeps that address out"
+            reason += " However, the IP rules of the scope \"\(list)\" block this address."
         }
         let answer: [AdminValue.Member] = [
-            .init("action", .string(action.rawValue)),
-            .init("may", .string(may.rawValue)),
-            .init("because", .string(reason)),
+            .init("permission", .string(action.rawValue)),
+            .init("description", .string(action.summary)),
+            .init("allowed", .string(may.rawValue)),
+            .init("reason", .string(reason)),
         ]
         return .object(answer + (Self.value(of: holder).object ?? []))
     }

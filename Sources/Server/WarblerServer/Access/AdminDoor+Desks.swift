@@ -7,7 +7,7 @@ extension AdminDoor {
         DeskCommands(gateway) { line, user, address, progress in
             do throws(AdminFailure) {
                 guard var request = try? AdminRequest(line: line) else {
-                    throw AdminFailure.badArgument("the request is not understood")
+                    throw AdminFailure.badArgument("The request is not a valid admin command.")
                 }
                 request.caller = .person(userID: user, address: address)
                 return AdminReply.result(

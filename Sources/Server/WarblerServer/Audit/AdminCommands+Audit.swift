@@ -39,13 +39,13 @@ extension AdminCommands {
     }
 
     func showLine(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let (number, size) = (request.arguments["line"]?.integer ?? 0, try recordSize())
+        let (number, size) = (request.arguments["entry"]?.integer ?? 0, try recordSize())
         return try reading { try LineSearch.line(number, in: size, read: node.shownLines) }
     }
 
     func exportLines(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         var page = try page(request) { $0 }
-        if request.flag("names") {
+        if request.flag("identities") {
             page.openers = page.items.map { AuditLine($0)?.openers(by: node.liveKey) ?? [] }
         }
         return page.value
@@ -64,7 +64,9 @@ extension AdminCommands {
         return try reading {
             let rows = node.view().reader(.audit)
             guard let checkpoint = try rows.auditCheckpoint() else {
-                throw AdminFailure.badArgument("no checkpoint was signed yet")
+                throw AdminFailure.badArgument(
+                    "The audit log has no signed checkpoint yet. Try again in a minute."
+                )
             }
             var page = RecordPage(checkpoint, by: audit.key)
             var (next, bytes) = (UInt64(clamping: request.arguments["from"]?.integer ?? 0), 0)

@@ -9,17 +9,17 @@ extension AuditAct {
     private static let recorded: [String: [String]] = [
         "user.create": ["admin"], "user.invite": ["admin"], "user.deactivate": ["erase"],
         "user.link": ["provider", "subject"],
-        "user.unlink": ["provider", "subject"], "role.give": ["role"],
+        "user.unlink": ["provider", "subject"], "role.assign": ["role"],
         "access.change": ["role", "listener", "edit", "networks"], "media.quarantine": ["release"],
-        "audit.show": ["line"], "audit.export": ["from", "names"], "snapshot.export": ["to"],
-        "backup.restore": ["to"], "log.accept-loss": ["words"], "cluster.add": ["address"],
+        "audit.show": ["entry"], "audit.export": ["from", "identities"], "snapshot.export": ["to"],
+        "backup.restore": ["to"], "log.accept-loss": ["loss_ids"], "cluster.add": ["address"],
         "cluster.address": ["addresses"], "cluster.remove": ["force"],
     ]
     /// Which argument says what a command is about, by its noun: the first that it has. A needless one says nothing.
     private static let subjects: [Substring: [String]] = [
         "user": ["name"], "role": ["name"], "cluster": ["name"], "keys": ["room_id"],
         "media": ["uri", "name"],
-        "report": ["id"], "approval": ["id"], "audit": ["who"], "backup": ["target"],
+        "report": ["id"], "approval": ["id"], "audit": ["user"], "backup": ["target"],
         "snapshot": ["file"],
     ]
     /// The maximum length of a recorded argument.
@@ -45,7 +45,7 @@ extension AuditAct {
         }
         for name in Self.recorded[request.command] ?? [] {
             guard let text = said(name) else { continue }
-            let detail = AuditDetail("with_\(name)", text)
+            let detail = AuditDetail("arg_\(name)", text)
             if Self.sealed.contains(name) {
                 personal.append(detail)
             } else {
@@ -60,7 +60,7 @@ extension AuditAct {
         else { return }
         switch kind {
         case "name" where noun == "cluster": details.append(AuditDetail("name", about))
-        case "name", "who":
+        case "name", "user":
             subject = UserID(about)?.raw ?? "@\(about.prefix(255).lowercased()):\(server)"
         // Behind a comma, rclone takes passwords.
         case "target": subject = String(about.prefix(512).prefix { $0 != "," })

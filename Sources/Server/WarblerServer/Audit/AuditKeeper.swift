@@ -67,9 +67,9 @@ final class AuditKeeper: @unchecked Sendable {
     func status() throws -> AdminValue {
         let rows = node.view().reader(.audit)
         return [
-            "lines": .integer(Int64(try rows.auditTree().size)),
-            "signed_up_to": .integer(Int64(try rows.auditCheckpoint()?.size ?? 0)),
-            "key": .string(key.description),
+            "entries": .integer(Int64(try rows.auditTree().size)),
+            "last_signed_entry": .integer(Int64(try rows.auditCheckpoint()?.size ?? 0)),
+            "verification_key": .string(key.description),
             "syslog": try syslog?.status() ?? .null,
         ]
     }
@@ -95,8 +95,8 @@ final class AuditKeeper: @unchecked Sendable {
             guard !isFailing, !timer.isStopped else { return }
             logger.record(
                 .warning,
-                "lines wait for the record",
-                [.code: "E-AUDIT-WAITS", .reason: LogValue("\(error)")]
+                "cannot write audit entries; retrying",
+                [.code: "E-AUDIT-UNAVAILABLE", .reason: LogValue("\(error)")]
             )
         }
     }
@@ -128,7 +128,7 @@ final class AuditKeeper: @unchecked Sendable {
             )
             return AuditAct("config.change", details: [AuditDetail("setting", setting)] + change)
         }
-        let start = AuditAct("node.start", details: [AuditDetail("version", Warblerd.version)])
+        let start = AuditAct("node.start", details: [AuditDetail("version", BuildInfo.version)])
         try record([start.with(.begun)] + changes)
         if !changes.isEmpty {
             let text = AdminValue.object(now.map { .init($0.key, .string($0.value)) }).json()
@@ -143,7 +143,7 @@ final class AuditKeeper: @unchecked Sendable {
         let expired = try node.view().reader(.audit).monthKeys()
             .flatMap { $0.expired(at: now, namesDays: days) }.filter { node.liveKey($0) != nil }
         guard !expired.isEmpty else { return }
-        try AuditScope.recording(AuditAct("audit.forget")) {
+        try AuditScope.recording(AuditAct("audit.expire")) {
             try perform(.destroyKeys(DestroyKeys(expired)), in: .keys)
         }
     }
@@ -158,7 +158,7 @@ extension Gateway {
     ) {
         run(act.action) { [self] in
             guard let draft = try? await draft(of: act) else {
-                return done(.unavailable("the record takes no line"))
+                return done(.unavailable("Cannot write the audit entry"))
             }
             let command = Command(
                 id: node.mintCommandID(),

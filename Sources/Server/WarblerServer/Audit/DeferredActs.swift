@@ -20,18 +20,23 @@ struct DeferredActs: Sendable {
     func add(_ act: AuditAct) throws(AdminFailure) {
         var act = act
         (act.subject, act.address, act.device, act.personal) = (nil, nil, nil, [])
-        act.details.append(AuditDetail("happened", utc(milliseconds: wallMilliseconds())))
+        act.details.append(AuditDetail("event_time", utc(milliseconds: wallMilliseconds())))
         var writer = ByteWriter()
         writer.u8(Self.version)
         act.encode(into: &writer)
         do {
             try Self.turn.withLock { _ in
                 let all = (try readSmallFile(path) ?? []) + writer.bytes
-                guard all.count <= Self.bytesMax else { throw DecodeError.invalid("it is full") }
+                guard all.count <= Self.bytesMax else {
+                    throw DecodeError.invalid("the file has reached its size limit")
+                }
                 try replaceFile(all, at: path)
             }
         } catch {
-            throw AdminFailure(code: "E-AUDIT-WAITS", message: "\(path): \(error)")
+            throw AdminFailure(
+                code: "E-AUDIT-UNAVAILABLE",
+                message: "Cannot queue the audit entry in \(path): \(error)"
+            )
         }
     }
 

@@ -70,8 +70,8 @@ final class SyslogShipper: @unchecked Sendable {
 
     func status() throws -> AdminValue {
         [
-            "receiver": .string(receiver), "delivered_up_to": .integer(Int64(try delivered())),
-            "trouble": try memo(troubleMemo).map { .string($0) } ?? .null,
+            "receiver": .string(receiver), "last_delivered_entry": .integer(Int64(try delivered())),
+            "error": try memo(troubleMemo).map { .string($0) } ?? .null,
         ]
     }
 
@@ -102,7 +102,7 @@ final class SyslogShipper: @unchecked Sendable {
             // Who does not like this side's certificate says so only after the handshake.
             guard known != nil, try memo(troubleMemo) != nil else { return }
             try set(troubleMemo, "")
-            logger.record(.notice, "the syslog receiver gets the record again")
+            logger.record(.notice, "syslog forwarding resumed")
         } catch {
             nextTry = monotonicMilliseconds() + Self.retryMilliseconds
             try? complain(of: error)
@@ -111,10 +111,10 @@ final class SyslogShipper: @unchecked Sendable {
 
     private func complain(of error: any Error) throws {
         guard try memo(troubleMemo) == nil else { return }
-        try set(troubleMemo, "since \(utc(milliseconds: wallMilliseconds())): \(error)")
+        try set(troubleMemo, "failing since \(utc(milliseconds: wallMilliseconds())): \(error)")
         logger.record(
             .error,
-            "the syslog receiver does not get the record: lines wait for it",
+            "syslog forwarding failed; retrying",
             [.code: "E-AUDIT-SYSLOG", .reason: LogValue("\(error)")]
         )
     }

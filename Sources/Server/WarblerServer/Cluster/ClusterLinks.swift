@@ -180,9 +180,11 @@ final class ClusterLinks: Sendable {
                     continue
                 }
                 for (name, value) in settings.values.sorted(by: { $0.key < $1.key }) {
-                    let other = theirs[name] ?? "not there"
+                    let other = theirs[name] ?? "not set"
                     guard other != value else { continue }
-                    differences.append("\(name) is \(value) here and \(other) on \(node.name)")
+                    differences.append(
+                        "\(name) is \(value) on this node and \(other) on \(node.name)"
+                    )
                 }
             }
             return (differences, unheard)
@@ -232,7 +234,8 @@ final class ClusterLinks: Sendable {
         guard !AddressRange.isLoopback(host) || !isApart else {
             throw StartFailure(
                 "E-CLUSTER-ADDRESS",
-                "\(host) is this machine alone, and there are nodes on others that have to reach it",
+                "\(host) is a loopback address, which the nodes on other machines cannot "
+                    + "reach. Specify an address that all nodes can reach.",
                 exitStatus: 64
             )
         }
@@ -298,7 +301,7 @@ final class ClusterLinks: Sendable {
         } catch {
             throw StartFailure(
                 "E-LISTEN",
-                "port \(file.port), for the other nodes of the cluster: \(error)",
+                "Cannot listen on cluster port \(file.port): \(error)",
                 exitStatus: 78
             )
         }
@@ -307,7 +310,7 @@ final class ClusterLinks: Sendable {
         send(file.others.map { ($0.peer.node, .settings(settings)) })
         logger.record(
             .notice,
-            "listening for the other nodes",
+            "listening for peer connections",
             [.address: LogValue((advertised ?? bound).description)]
         )
     }
@@ -331,7 +334,7 @@ final class ClusterLinks: Sendable {
             do { try takeRoster() } catch {
                 logger.record(
                     .error,
-                    "who the nodes are could not be stored",
+                    "cannot save the cluster member list",
                     [.reason: LogValue("\(error)")]
                 )
             }
@@ -388,7 +391,8 @@ final class ClusterLinks: Sendable {
         guard var file = state.withLock({ $0.file }), let own else {
             throw StartFailure(
                 "E-CLUSTER-ADDRESS",
-                "this node stands by itself, and nobody looks for it: warbler cluster add NAME",
+                "This node is not part of a cluster, so it has no cluster address. To add "
+                    + "a second node, run `warbler cluster add NAME`.",
                 exitStatus: 64
             )
         }
@@ -400,7 +404,7 @@ final class ClusterLinks: Sendable {
         else {
             throw StartFailure(
                 "E-CLUSTER-ADDRESS",
-                "there is no node \(place.name ?? ""): there are "
+                "The cluster has no node named \(place.name ?? ""). Its nodes are: "
                     + names.map(\.name).joined(separator: ", "),
                 exitStatus: 64
             )
@@ -462,8 +466,9 @@ final class ClusterLinks: Sendable {
                 else { return admit(token, machine, at: address, node, reply) }
                 reply(
                     .turnedAway(
-                        "no member can call this machine at \(address) (\(failure)): let that port through, "
-                            + "or say where it is reached: Deploy/run --join TOKEN --address HOST"
+                        "The cluster cannot connect to this machine at \(address) "
+                            + "(\(failure)). Open that port in the firewall, or specify a "
+                            + "reachable address with `Deploy/run --join TOKEN --address HOST`."
                     )
                 )
             }
@@ -505,14 +510,18 @@ final class ClusterLinks: Sendable {
         guard let id = UInt32(number), let peers = try? Self.roster(of: node),
             let history = try? node.history()
         else {
-            return .notYet("its rows cannot be read")
+            return .notYet("the node cannot read its state store")
         }
         // A newcomer that knew nobody would found a cluster of its own.
         let members = peers.filter { $0.peer.standing == .member }.map(\.peer)
         guard members.contains(where: { $0.node == NodeID(id) }),
             members.contains(where: { $0.key == key.peerKey && $0.address != nil })
-        else { return .notYet("this node is not known to the others yet: warbler cluster add") }
-        logger.record(.notice, "a node joined the cluster", [.node: LogValue(id)])
+        else {
+            return .notYet(
+                "the member list is incomplete; if this persists, run `warbler cluster add NAME` again"
+            )
+        }
+        logger.record(.notice, "node joined the cluster", [.node: LogValue(id)])
         return .admitted(
             JoinAnswer(
                 node: NodeID(id),
@@ -533,13 +542,13 @@ final class ClusterLinks: Sendable {
             guard state.withLock({ $0.silent.removeValue(forKey: peer) })?.isKnown == true else {
                 return
             }
-            logger.record(.notice, "a node can be reached again", [.node: LogValue(peer)])
+            logger.record(.notice, "peer reachable again", [.node: LogValue(peer)])
         case .failed(let peer, .liveness, let failure):
             if failure == .ended { state.withLock { $0.node }?.noteEnd(of: peer) }
             guard isNews(peer) else { return }
             logger.record(
                 .warning,
-                "a node cannot be reached",
+                "peer unreachable",
                 [.node: LogValue(peer), .reason: LogValue(failure.description)]
             )
         case .connected(let peer, .requests): send([(peer, .settings(settings))])
@@ -548,14 +557,14 @@ final class ClusterLinks: Sendable {
             guard mayNameCaller() else { return }
             logger.record(
                 .warning,
-                "somebody who called as a node was refused",
+                "rejected peer connection",
                 [.node: LogValue(caller), .reason: LogValue(refusal.complaint)]
             )
         case .dropped(let peer, let reason):
             guard mayNameCaller() else { return }
             logger.record(
                 .warning,
-                "what a node said was dropped",
+                "dropped peer message",
                 [.node: LogValue(peer), .reason: LogValue(reason)]
             )
         }

@@ -13,13 +13,14 @@ struct ClusterMetrics {
         metrics.family(.peerUp) { [cluster] in
             cluster.reachable.map { Metrics.Sample($0.isUp ? 1 : 0, "\($0.node)") }
         }
-        metrics.gauge(.auditNodesDiffering) { [cluster] in
+        metrics.gauge(.auditDivergentNodes) { [cluster] in
             Double(cluster.record.verdict.findings.count)
         }
         family(.peerSentBytes, of: metrics) { (one: OutboxCounters) in Double(one.sentBytes) }
-        family(.peerWaitingBytes, of: metrics) { (one: OutboxCounters) in Double(one.waitingBytes) }
+        family(.peerSendQueueBytes, of: metrics) { (one: OutboxCounters) in Double(one.waitingBytes)
+        }
         family(.peerDroppedMessages, of: metrics) { (one: OutboxCounters) in Double(one.dropped) }
-        family(.partitionLeads, of: metrics) { (one: PartitionPicture) in one.isLeader ? 1 : 0 }
+        family(.partitionIsLeader, of: metrics) { (one: PartitionPicture) in one.isLeader ? 1 : 0 }
         family(.partitionTerm, of: metrics) { (one: PartitionPicture) in Double(one.term.raw) }
         family(.partitionCommitted, of: metrics) { (one: PartitionPicture) in
             Double(one.committed.raw)

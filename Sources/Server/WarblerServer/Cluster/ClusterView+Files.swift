@@ -40,12 +40,15 @@ extension ClusterView {
         guard !keepers.isEmpty, !answers.areFiles(on: copies) else { return nil }
         let lines = keepers.compactMap { keeper -> String? in
             guard picture.isUp(keeper.id) else { return "\(keeper.name) is down" }
-            guard let count = answers.counts[keeper.id] else { return "\(keeper.name) did not say" }
-            return count.missing == 0 ? nil : "\(keeper.name) still lacks \(count.missing)"
+            guard let count = answers.counts[keeper.id] else {
+                return "\(keeper.name) did not respond"
+            }
+            return count.missing == 0 ? nil : "\(keeper.name) is missing \(count.missing)"
         }
         return FilesBehind(
             missing: answers.counts.values.map(\.missing).max() ?? 0,
-            text: "of \(answers.named) files that people uploaded, " + lines.joined(separator: ", ")
+            text: "Replication of \(answers.named) media files is incomplete: "
+                + lines.joined(separator: ", ") + "."
         )
     }
 

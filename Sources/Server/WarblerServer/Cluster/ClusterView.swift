@@ -1,5 +1,6 @@
 import AdminProtocol
 import Homeserver
+import Keyspace
 import MultiRaft
 import Partitions
 import PeerLinks
@@ -22,7 +23,11 @@ struct ClusterView: Sendable {
 
     func picture() throws(AdminFailure) -> ClusterPicture {
         guard let picture = node.cluster() else {
-            throw AdminFailure(code: "E-NODE-REPLAY", message: "this node knows of no cluster yet")
+            throw AdminFailure(
+                code: "E-NODE-REPLAY",
+                message:
+                    "The node is still starting and has not loaded the cluster membership. Try again shortly."
+            )
         }
         return picture
     }
@@ -30,7 +35,7 @@ struct ClusterView: Sendable {
     func nodes(_ picture: ClusterPicture) throws(AdminFailure) -> [Known] {
         let rows: [(id: NodeID, row: NodeRow)]
         do { rows = try node.storedView().reader(.control).nodes() } catch {
-            throw AdminFailure(code: "E-DISK-DAMAGED", message: "\(error)")
+            throw AdminFailure(code: "E-DISK-CORRUPT", message: "\(error)")
         }
         let others = picture.nodes.filter { seen in !rows.contains { $0.id == seen.id } }
         return
@@ -45,8 +50,8 @@ struct ClusterView: Sendable {
         guard let found = nodes.first(where: { $0.id == id }) else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",
-                message: "there is no node \(name): there are "
-                    + nodes.map(\.name).joined(separator: ", ")
+                message: "Node \(name) does not exist. The cluster has these nodes: "
+                    + nodes.map(\.name).joined(separator: ", ") + "."
             )
         }
         return found
@@ -63,6 +68,26 @@ struct ClusterView: Sendable {
         }
     }
 
+    /// Returns the `cluster` section of `warbler status`, without contacting other nodes.
+    func summary() throws(AdminFailure) -> AdminValue {
+        let picture = try picture()
+        let members = try nodes(picture).filter { $0.row?.standing != .removed }
+        let own = members.first { $0.id == picture.own } ?? Known(id: picture.own)
+        // The quorums are unknown until this node has received all its replicas.
+        func ifKnown(_ count: Int) -> AdminValue {
+            picture.awaited == 0 ? .integer(Int64(count)) : .null
+        }
+        return [
+            "node": .string(own.name),
+            "nodes": .integer(Int64(members.count)),
+            "nodes_up": .integer(Int64(members.count { picture.isUp($0.id) })),
+            "partitions": .integer(Int64(node.map.groups.count)),
+            "partitions_available": ifKnown(picture.groups.count - picture.withoutQuorum.count),
+            "partitions_led": .integer(Int64(picture.nodes.first { $0.id == own.id }?.leads ?? 0)),
+            "failure_tolerance": ifKnown(max(0, picture.failuresLeft)),
+        ]
+    }
+
     private func status() throws(AdminFailure) -> AdminValue {
         let picture = try picture()
         let nodes = try nodes(picture)
@@ -75,25 +100,27 @@ struct ClusterView: Sendable {
         let record = record(nodes)
         let next =
             missing.values.contains { $0 > 0 } && members.count > 2 && members.count == up
-            ? "wait until no files are missing before you remove a node" : advice(picture, members)
+            ? "Wait until no media files are missing before you remove a node."
+            : advice(picture, members)
         return [
-            "seen_by": .string(own),
+            "reported_by": .string(own),
             "nodes_up": .string("\(up) of \(members.count)"),
             "quorum": .string(
                 lost > 0
-                    ? "no: \(lost) of \(picture.groups.count) partitions have none"
+                    ? "no: \(lost) of \(picture.groups.count) partitions have no quorum"
                     : picture.awaited == 0
-                        ? "yes" : "unknown: this node waits for \(picture.awaited) of its copies"
+                        ? "yes"
+                        : "unknown: this node has not received \(picture.awaited) of its replicas yet"
             ),
-            "survives_more_failures": picture.awaited > 0
+            "failure_tolerance": picture.awaited > 0
                 ? "unknown" : .integer(Int64(max(0, picture.failuresLeft))),
-            "record": .string(record.text),
-            "next": .string(lost > 0 ? next : record.advice ?? next),
-            "settings_that_differ": settings.differences.isEmpty
+            "audit_log": .string(record.text),
+            "next_step": .string(lost > 0 ? next : record.advice ?? next),
+            "config_differences": settings.differences.isEmpty
                 ? .string(
                     settings.unheard.isEmpty
                         ? "none"
-                        : "unknown: \(settings.unheard.joined(separator: ", ")) did not say"
+                        : "unknown: \(settings.unheard.joined(separator: ", ")) did not respond"
                 ) : .array(settings.differences.map { .string($0) }),
             "nodes": .array(
                 nodes.map { node in
@@ -117,20 +144,20 @@ struct ClusterView: Sendable {
         for text in (request.arguments["addresses"]?.array ?? []).compactMap(\.string) {
             let words = text.split(separator: "=", maxSplits: 1).map(String.init)
             guard let last = words.last, let (host, port) = PeerAddress.parts(of: last) else {
-                throw .badArgument("an address is HOST, HOST:PORT or NAME=HOST, not \(text)")
+                throw .badArgument("Invalid address \(text). Use the form [NAME=]HOST[:PORT].")
             }
             places.append(
                 ClusterLinks.Place(name: words.count > 1 ? words[0] : nil, host: host, port: port)
             )
         }
-        guard !places.isEmpty else { throw .badArgument("`addresses` is missing") }
+        guard !places.isEmpty else { throw .badArgument("Specify at least one address.") }
         do { try links.move(places) } catch {
             let failure = StartFailure(error)
             throw AdminFailure(code: failure.code, message: failure.message)
         }
         return [
             "address": .string(links.own?.peer.address?.description ?? ""),
-            "next": "warbler cluster status, in a few seconds",
+            "next_step": "Wait a few seconds, then run `warbler cluster status`.",
         ]
     }
 
@@ -141,17 +168,17 @@ struct ClusterView: Sendable {
             switch node.row?.standing {
             case .removed: "removed"
             case _ where picture.isUp(node.id): node.row?.standing == .draining ? "draining" : "up"
-            default: silence.map { "down \($0) s" } ?? "unknown"
+            default: silence.map { "down for \($0)s" } ?? "unknown"
             }
         return [
             "name": .string(node.name),
-            "number": .integer(Int64(node.id.raw)),
+            "id": .integer(Int64(node.id.raw)),
             "state": .string(state),
-            "votes": .integer(Int64(seen?.votes ?? 0)),
-            "leads": .integer(Int64(seen?.leads ?? 0)),
-            "behind": node.id == picture.own
+            "voter_count": .integer(Int64(seen?.votes ?? 0)),
+            "leader_count": .integer(Int64(seen?.leads ?? 0)),
+            "lag_entries": node.id == picture.own
                 ? 0 : seen?.behind.map { .integer(Int64($0)) } ?? "unknown",
-            "disk": .string(seen.map { $0.space == .enough ? "" : "nearly full" } ?? "unknown"),
+            "disk": .string(seen.map { $0.space == .enough ? "ok" : "nearly full" } ?? "unknown"),
             "address": node.row.map { .string($0.description.address) } ?? .null,
         ]
     }
@@ -161,30 +188,35 @@ struct ClusterView: Sendable {
         if let first = down.first {
             // Whoever waits for its own copies is hardly the one to judge the others.
             guard picture.awaited == 0 else {
-                return "see that \(first.name) runs, and that it and this node can call each other"
+                return
+                    "Check that node \(first.name) is running and that it and this node can connect to each other."
             }
             return picture.withoutQuorum.isEmpty
-                ? "start \(first.name) again, or remove it"
-                : "start \(first.name) again; if it never will: warbler cluster recover"
+                ? "Start node \(first.name), or remove it if it is permanently lost."
+                : "Start node \(first.name). If a majority of the nodes is permanently lost, run `warbler cluster recover`."
         }
         // Others are up, and have lost what they had promised.
-        if !picture.withoutQuorum.isEmpty { return "warbler cluster recover" }
+        if !picture.withoutQuorum.isEmpty {
+            return "Too few intact replicas remain for a quorum. Run `warbler cluster recover`."
+        }
         guard picture.awaited == 0 else {
-            return "wait for its copies; if none come: warbler cluster status on another node"
+            return "Wait until this node has received its replicas. If it makes no progress, run "
+                + "`warbler cluster status` on another node."
         }
         if let full = picture.nodes.first(where: { $0.space != .enough }),
             let node = nodes.first(where: { $0.id == full.id })
         {
-            return "free space on \(node.name): it ends when its disk is full"
+            return "Free disk space on node \(node.name). The node exits when its disk is full."
         }
         switch nodes.count {
-        case 1: return "warbler cluster add NAME, for a second node"
-        case 2: return "a third node, so that any one may fail: warbler cluster add NAME"
+        case 1: return "For high availability, add two nodes with `warbler cluster add NAME`."
+        case 2:
+            return "To tolerate a node failure, add a third node with `warbler cluster add NAME`."
         default:
             // Whoever is new or comes back votes once it has the log.
             let staying = nodes.count { $0.row?.standing == .member }
             return staying > 2 && picture.failuresLeft < 1
-                ? "wait until new nodes have the log, and vote: then any one may fail" : "nothing"
+                ? "Wait until the new nodes have caught up and become voters." : "none"
         }
     }
 
@@ -198,7 +230,7 @@ struct ClusterView: Sendable {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
-                    "this node is still being given its copies, and cannot say: ask another one"
+                    "This node is still receiving its replicas. Run the command on another node."
             )
         }
         let lost = picture.withoutQuorum
@@ -206,7 +238,7 @@ struct ClusterView: Sendable {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
-                    "no: \(lost.count) of \(picture.groups.count) partitions have no quorum now"
+                    "Do not stop the node: \(lost.count) of \(picture.groups.count) partitions already have no quorum."
             )
         }
         let losing = picture.losingQuorum(without: node.id)
@@ -214,14 +246,14 @@ struct ClusterView: Sendable {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
-                    "no: \(losing.count) of \(picture.groups.count) partitions would lose their "
-                    + "quorum"
+                    "Do not stop the node: \(losing.count) of \(picture.groups.count) partitions would lose "
+                    + "their quorum."
             )
         }
         if let files = try filesBehind(without: node.id, picture, isForGood: false) {
             throw AdminFailure(
-                code: "E-CLUSTER-FILES",
-                message: "no: some could not be seen meanwhile: \(files.text)"
+                code: "E-CLUSTER-MEDIA",
+                message: "Do not stop the node: some media would become unavailable. \(files.text)"
             )
         }
         return ["can_stop": true]

@@ -36,8 +36,9 @@ struct JoinCluster {
     static func checkIsWhole(_ directory: String) throws {
         guard !isCutOff(directory) else {
             throw StartFailure(
-                "E-JOIN-CUTOFF",
-                "joining a cluster was cut off: paste the same line again",
+                "E-JOIN-INTERRUPTED",
+                "An earlier attempt to join a cluster was interrupted. Run the same join "
+                    + "command again.",
                 exitStatus: 78
             )
         }
@@ -61,7 +62,8 @@ struct JoinCluster {
         guard isLeftOver || isCutOff || !NodeFiles.hasLog(directory) else {
             throw StartFailure(
                 "E-JOIN-DATA",
-                "\(directory) has the data of a server that stands by itself: nothing was changed",
+                "Cannot join a cluster, because \(directory) contains the data of a "
+                    + "single-node server. Nothing was changed. Use an empty data directory.",
                 exitStatus: 78
             )
         }
@@ -69,7 +71,8 @@ struct JoinCluster {
         guard host.isEmpty || PeerAddress.parts(of: host) != nil else {
             throw StartFailure(
                 "E-JOIN-ADDRESS",
-                "this machine's address cannot be \(host): say a host's name or address",
+                "\(host) is not a valid address for this node. Specify a host name or an "
+                    + "IP address, optionally followed by a port.",
                 exitStatus: 64
             )
         }
@@ -84,7 +87,7 @@ struct JoinCluster {
         else {
             throw StartFailure(
                 "E-JOIN-REFUSED",
-                "the answer does not name this node",
+                "The cluster's join response does not list this node. Run the join command again.",
                 exitStatus: 75
             )
         }
@@ -92,7 +95,8 @@ struct JoinCluster {
         else {
             throw StartFailure(
                 "E-JOIN-REFUSED",
-                "the answer names no other node: with nobody to ask, this one would stand by itself",
+                "The cluster's join response has no address for the node that issued the "
+                    + "join token. Run the join command again.",
                 exitStatus: 75
             )
         }
@@ -124,8 +128,9 @@ struct JoinCluster {
         let typed = line == "-" ? readLine() ?? "" : line
         guard let line = JoinLine(typed.trimmingWhitespace) else {
             throw StartFailure(
-                "E-JOIN-LINE",
-                "the join token cannot be read: copy the whole line that `warbler cluster add` printed",
+                "E-JOIN-TOKEN",
+                "The join token is malformed. Copy the complete command that `warbler "
+                    + "cluster add` printed.",
                 exitStatus: 64
             )
         }
@@ -140,14 +145,15 @@ struct JoinCluster {
         guard file.nodes.contains(where: { $0.peer.key == line.host }) else {
             throw StartFailure(
                 "E-JOIN-DATA",
-                "\(directory) has the data of a node, and whoever made this line is none that it knows: nothing was "
-                    + "changed. If its cluster was restored or recovered without it, remove them and paste the line "
-                    + "again: Deploy/run --uninstall --purge",
+                "\(directory) contains the data of a cluster member, but the join token "
+                    + "was issued by a node outside that cluster. Nothing was changed. If the "
+                    + "cluster was restored or recovered without this node, delete the node's "
+                    + "data with `Deploy/run --uninstall --purge` and run the join command again.",
                 exitStatus: 78
             )
         }
         if seed != nil {
-            writeError("this machine is a node already: the snapshot is not needed")
+            writeError("This machine is already a cluster member, so the snapshot is ignored.")
         }
         return answer(try FolderIdentity.read(in: directory), own, isNew: false)
     }
@@ -159,11 +165,15 @@ struct JoinCluster {
             guard let text = try readSmallFile(seed.recoveryFile),
                 let recovery = RecoveryFile(String(decoding: text, as: UTF8.self))
             else {
-                throw ArchiveError.foreign("\(seed.recoveryFile) holds no recovery key")
+                throw ArchiveError.foreign("\(seed.recoveryFile) does not contain a recovery key")
             }
             return try SnapshotReader(seed.snapshot, with: recovery.opener)
         } catch {
-            throw StartFailure("E-SNAPSHOT-READ", "\(seed.snapshot): \(error)", exitStatus: 78)
+            throw StartFailure(
+                "E-SNAPSHOT-READ",
+                "Cannot read the snapshot \(seed.snapshot): \(error)",
+                exitStatus: 78
+            )
         }
     }
 
@@ -181,16 +191,20 @@ struct JoinCluster {
                 manifest.history == welcome.history
             else {
                 throw ArchiveError.foreign(
-                    "it is of another cluster, or from before that was restored or lost something"
+                    "the snapshot belongs to a different cluster, or predates a restore or "
+                        + "an accepted data loss"
                 )
             }
             let records = try folder.fill(from: &reader, as: welcome.node)
-            writeError("\(records) records were taken from \(seed.snapshot)")
+            writeError("Loaded \(records) log entries from \(seed.snapshot).")
         } catch {
             for name in ["state", "log"] {
                 try DatabaseCopy.empty(configuration.data.directory + "/" + name)
             }
-            writeError("\(seed.snapshot): \(error): the other nodes send everything")
+            writeError(
+                "Cannot use the snapshot \(seed.snapshot): \(error). This node will copy all "
+                    + "data from the other nodes instead."
+            )
         }
     }
 
@@ -213,7 +227,7 @@ struct JoinCluster {
             } catch {
                 throw StartFailure(
                     "E-JOIN-UNREACHABLE",
-                    "\(line.address): \(error)",
+                    "Cannot connect to the cluster at \(line.address): \(error)",
                     exitStatus: 75
                 )
             }
@@ -223,10 +237,14 @@ struct JoinCluster {
                 throw StartFailure("E-JOIN-REFUSED", why, exitStatus: 77)
             case .notYet(let why): reason = why
             }
-            writeError("\(line.address) cannot let this node in yet (\(reason)): asking again")
+            writeError("\(line.address) cannot add this node yet (\(reason)). Retrying.")
             if attempt < Self.attemptsMax { sleep(1) }
         }
-        throw StartFailure("E-JOIN-REFUSED", reason, exitStatus: 75)
+        throw StartFailure(
+            "E-JOIN-REFUSED",
+            "Cannot join the cluster yet: \(reason)",
+            exitStatus: 75
+        )
     }
 
     /// The member calls back before it lets this machine in: one that nobody can call would wait for its copies for ever.
@@ -245,7 +263,7 @@ struct JoinCluster {
         } catch {
             throw StartFailure(
                 "E-LISTEN",
-                "port \(own.port), for the other nodes of the cluster: \(error)",
+                "Cannot listen on cluster port \(own.port): \(error)",
                 exitStatus: 75
             )
         }

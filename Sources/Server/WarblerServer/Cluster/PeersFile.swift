@@ -27,7 +27,7 @@ struct PeersFile: Equatable {
         guard let file = PeersFile(text) else {
             throw StartFailure(
                 "E-NODE-PEERS",
-                "\(path) cannot be read",
+                "The cluster member list \(path) is corrupt.",
                 exitStatus: 78
             )
         }

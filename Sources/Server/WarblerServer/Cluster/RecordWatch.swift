@@ -25,10 +25,11 @@ final class RecordWatch: Sendable {
         func text(_ name: String) -> String {
             switch self {
             case .rows(let line):
-                "what \(name) shows is not what its log says, from line \(line) on"
-            case .cutOff: "\(name) started with the end of its record cut off"
-            case .outvoted: "\(name) has another record than the others"
-            case .disputed: "\(name) has another record than this node"
+                "the audit log in the state store of \(name) differs from its Raft log, "
+                    + "starting at audit entry \(line)"
+            case .cutOff: "\(name) started with a truncated audit log"
+            case .outvoted: "the audit log of \(name) differs from that of the other nodes"
+            case .disputed: "the audit log of \(name) differs from that of this node"
             }
         }
     }
@@ -121,8 +122,8 @@ final class RecordWatch: Sendable {
         for (id, finding) in now.findings where verdict.findings[id] != finding {
             logger.record(
                 .critical,
-                "the record was changed on a node's disk",
-                [.code: "E-AUDIT-DIFFERS", .reason: LogValue(finding.text("node \(id)"))]
+                "audit log divergence detected",
+                [.code: "E-AUDIT-DIVERGED", .reason: LogValue(finding.text("node \(id)"))]
             )
         }
         last.withLock { $0 = now }
@@ -137,13 +138,15 @@ extension ClusterView {
         let verdict = links.record.verdict
         let found = nodes.compactMap { node in verdict.findings[node.id].map { (node.name, $0) } }
         guard let (name, first) = found.first else {
-            let text = "the same on \(verdict.alike) of \(nodes.count)"
-            return (verdict.alike == 0 ? "not read through yet" : text, nil)
+            let text = "identical on \(verdict.alike) of \(nodes.count) nodes"
+            return (verdict.alike == 0 ? "not verified yet" : text, nil)
         }
         let advice =
             nodes.count > 1 && first != .disputed
-            ? "keep a copy of the disk of \(name), and then: warbler cluster remove \(name)"
-            : "keep copies of the disks, and ask a witness: warbler audit verify"
-        return (found.map { $1.text($0) }.joined(separator: "; "), advice + " (E-AUDIT-DIFFERS)")
+            ? "Keep a copy of the disk of \(name) as evidence, then run `warbler cluster "
+                + "remove \(name)`"
+            : "Keep copies of the disks as evidence, then run `warbler audit verify` on a "
+                + "witness machine"
+        return (found.map { $1.text($0) }.joined(separator: "; "), advice + " (E-AUDIT-DIVERGED)")
     }
 }

@@ -9,7 +9,8 @@ final class Survivors: Sendable {
     struct Silence: Error, CustomStringConvertible {
         let node: NodeID
         var description: String {
-            "node \(node) is up, and does not say what it has: try again, or stop it to go on without it"
+            "Node \(node) is running but did not report its log entries. Try again, or "
+                + "stop that node to recover without it."
         }
     }
 

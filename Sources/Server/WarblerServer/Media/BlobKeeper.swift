@@ -130,7 +130,7 @@ final class BlobKeeper: @unchecked Sendable {
         if isNews {
             logger.record(
                 .warning,
-                "an uploaded file is damaged here: it is fetched from another node, if one has it",
+                "corrupt media file; requesting a copy from other nodes",
                 [.file: LogValue("media/\(blob)")]
             )
         }
@@ -182,7 +182,7 @@ final class BlobKeeper: @unchecked Sendable {
             }
             logger.record(
                 .warning,
-                "what was uploaded cannot be read",
+                "cannot read media metadata",
                 [.partition: LogValue(partition.description), .reason: LogValue("\(error)")]
             )
         }
@@ -270,7 +270,7 @@ final class BlobKeeper: @unchecked Sendable {
             } catch {
                 logger.record(
                     .warning,
-                    "old files were not removed: they go later",
+                    "cannot delete expired media; will retry",
                     [
                         .partition: LogValue(partition.description),
                         .reason: LogValue("\(error)"),

@@ -36,7 +36,8 @@ extension AdminCommands {
         else {
             throw AdminFailure(
                 code: "invalid",
-                message: "`target` must be a full path, or a remote of rclone"
+                message: "The backup target must be an absolute path or an rclone remote "
+                    + "(NAME:PATH), and must not contain control characters."
             )
         }
         var (target, id) = try prepare(given, access)
@@ -64,7 +65,8 @@ extension AdminCommands {
                     throw AdminFailure(
                         code: "E-BACKUP-TARGET",
                         message:
-                            "\(target): a server that was restored from there goes on there: choose an empty folder"
+                            "The backup target \(target) is now used by a server that "
+                            + "was restored from it. Choose an empty directory."
                     )
                 }
                 if lineage != found.lineage {
@@ -75,9 +77,14 @@ extension AdminCommands {
                 }
             }
         } catch let failure as AdminFailure { throw failure } catch {
-            throw AdminFailure(code: "E-BACKUP-TARGET", message: "\(target): \(error)")
+            throw AdminFailure(
+                code: "E-BACKUP-TARGET",
+                message: "Cannot use the backup target \(target): \(error)"
+            )
         }
-        guard let recipient else { return ["target": .string(target), "needs_key": true] }
+        guard let recipient else {
+            return ["target": .string(target), "recovery_key_required": true]
+        }
         let plan = BackupPlan(
             recipient: recipient.bytes,
             id: id,
@@ -91,7 +98,12 @@ extension AdminCommands {
 
     private static func isForOther(_ target: String, _ key: [UInt8]) -> AdminFailure {
         guard let known = try? RecoveryRecipient(key) else {
-            return AdminFailure(code: "E-BACKUP-TARGET", message: "\(target) has a damaged plan")
+            return AdminFailure(
+                code: "E-BACKUP-TARGET",
+                message: "The stored settings of the backup target \(target) are corrupt. Remove "
+                    + "the target with `warbler backup stop`, then add it again with `warbler "
+                    + "backup start`."
+            )
         }
         return isForOther(target, known.fingerprint)
     }
@@ -100,8 +112,9 @@ extension AdminCommands {
         AdminFailure(
             code: "E-BACKUP-TARGET",
             message:
-                "\(target): backups for the recovery key \(key) lie there: say --recovery-file with the file that has "
-                + "it, or choose an empty folder"
+                "The backup target \(target) already contains a backup for the "
+                + "recovery key with the fingerprint \(key). Specify the matching file "
+                + "with --recovery-file, or choose an empty directory."
         )
     }
 
@@ -117,7 +130,12 @@ extension AdminCommands {
                 throw ArchiveError.foreign(String(cString: strerror(errno)))
             }
             return (path, id)
-        } catch { throw AdminFailure(code: "E-BACKUP-TARGET", message: "\(given): \(error)") }
+        } catch {
+            throw AdminFailure(
+                code: "E-BACKUP-TARGET",
+                message: "Cannot use the backup target \(given): \(error)"
+            )
+        }
     }
 
     func stopBackup(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
@@ -126,11 +144,12 @@ extension AdminCommands {
             throw AdminFailure(
                 code: "M_NOT_FOUND",
                 message:
-                    "nothing is shipped to \(target): `warbler backup status` names the targets"
+                    "\(target) is not a backup target. Run `warbler backup status` to "
+                    + "list the targets."
             )
         }
         _ = try submit(.setBackupPlan(SetBackupPlan(target: target, plan: nil)), to: .control)
-        return ["target": .string(target), "kept": .bool(true)]
+        return ["target": .string(target), "data_retained": .bool(true)]
     }
 
     /// What the targets themselves say, so that any node can tell.
@@ -149,26 +168,34 @@ extension AdminCommands {
         ]
         if let target {
             members.append(.init("target", .string(target)))
-            if rows.contains(where: { $0["restorable_until"] == .null && $0["trouble"] == .null }) {
+            if rows.contains(where: { $0["restorable_until"] == .null && $0["error"] == .null }) {
                 members.append(
-                    .init("next", "the first backup is under way: warbler backup status")
+                    .init(
+                        "next_step",
+                        .string(
+                            "The first backup is in progress. Run `warbler backup status` to "
+                                + "follow it."
+                        )
+                    )
                 )
             }
         }
         if let restored = try reading({ try node.view().reader(.control).restorations().last }) {
-            let moment = utc(milliseconds: restored.moment)
-            members.append(.init("restored_from", .string(moment)))
+            members.append(.init("restored_until", .integer(Int64(restored.moment))))
             if plans.isEmpty {
                 members.append(
                     .init(
-                        "next",
-                        "nothing is shipped since the restore: warbler backup start TARGET"
+                        "next_step",
+                        .string(
+                            "No backup is configured, because a restore removes all backup "
+                                + "targets. Run `warbler backup start TARGET`."
+                        )
                     )
                 )
             }
         }
         if !plans.isEmpty {
-            members.append(.init("restorable_from", .string(utc(beginning))))
+            members.append(.init("history_starts_at", .integer(Int64(beginning.milliseconds))))
         }
         members.append(.init("targets", .array(rows)))
         if !plans.isEmpty {
@@ -185,7 +212,12 @@ extension AdminCommands {
     }
 
     private func look(at target: String, _ plan: BackupPlan) -> Found {
-        guard shipper.beginLook(at: target) else { return Found(trouble: "it does not answer") }
+        // `status` and `backup status` can run concurrently. Waiting for the other one is not a failure.
+        let deadline = DispatchTime.now() + .seconds(Self.patienceSeconds)
+        while !shipper.beginLook(at: target) {
+            guard .now() < deadline else { return Found(trouble: "the target is not responding") }
+            usleep(20_000)
+        }
         let done = DispatchSemaphore(value: 0)
         let (source, signer) = (self.source, try? self.source.signer.publicKey)
         let found = Shared<Found?>(nil)
@@ -206,7 +238,7 @@ extension AdminCommands {
             done.signal()
         }
         guard done.wait(timeout: .now() + .seconds(Self.patienceSeconds)) == .success else {
-            return Found(trouble: "it does not answer")
+            return Found(trouble: "the target is not responding")
         }
         return found.withLock { $0 } ?? Found()
     }
@@ -231,14 +263,14 @@ extension AdminCommands {
             trouble == nil && moment > .zero && behind < Self.behindSeconds && areFilesThere
         return [
             "target": .string(target),
-            "restorable_until": moment > .zero ? .string(utc(moment)) : .null,
-            "behind_seconds": .integer(Int64(behind)),
-            "records_waiting": .integer(Int64(waiting)),
-            "files_waiting": .integer(Int64(clamping: files.waiting)),
-            "files_lost": .integer(Int64(source.keeper?.lost ?? 0)),
-            "bytes": plan.access.isEmpty ? .integer(Int64(found.bytes)) : .null,
+            "restorable_until": moment > .zero ? .integer(Int64(moment.milliseconds)) : .null,
+            "lag_seconds": .integer(Int64(behind)),
+            "pending_entries": .integer(Int64(waiting)),
+            "pending_files": .integer(Int64(clamping: files.waiting)),
+            "lost_files": .integer(Int64(source.keeper?.lost ?? 0)),
+            "size_bytes": plan.access.isEmpty ? .integer(Int64(found.bytes)) : .null,
             "healthy": .bool(isHealthy),
-            "trouble": trouble.map { .string($0) } ?? .null,
+            "error": trouble.map { .string($0) } ?? .null,
         ]
     }
 }

@@ -20,7 +20,7 @@ extension AdminCommands {
             guard let first = plans.first else {
                 throw AdminFailure(
                     code: "M_NOT_FOUND",
-                    message: "nothing is backed up: warbler backup start TARGET"
+                    message: "No backup is configured. Run `warbler backup start TARGET`."
                 )
             }
             return first
@@ -28,7 +28,7 @@ extension AdminCommands {
         guard let found = plans.first(where: { $0.target == name }) else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",
-                message: "nothing is shipped to \(name): there is "
+                message: "\(name) is not a backup target. The configured targets are: "
                     + plans.map(\.target).joined(separator: ", ")
             )
         }
@@ -43,7 +43,10 @@ extension AdminCommands {
         let done: BackupDrill
         do { done = try drills.run(target, plan, progress) } catch { throw Self.failure(error) }
         guard done.isGood else {
-            throw AdminFailure(code: "E-BACKUP-DRILL", message: "\(target): \(done.trouble)")
+            throw AdminFailure(
+                code: "E-BACKUP-DRILL",
+                message: "The restore drill for \(target) failed: \(done.trouble)"
+            )
         }
         return Self.value(done, of: target)
     }
@@ -51,7 +54,7 @@ extension AdminCommands {
     /// Somebody restored everything with the recovery key, on a folder of its own, and says what came of it.
     func noteDrill(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         // Where it was restored from says it, if nobody named a target.
-        let place = request.arguments["place"]?.string
+        let place = request.arguments["source"]?.string
         let known = try backupPlans().first { $0.target == place }?.target
         let target = if let known { known } else { try plan(of: request).target }
         func number(_ name: String) -> UInt64 {
@@ -59,12 +62,12 @@ extension AdminCommands {
         }
         let done = BackupDrill(
             beganAt: number("began_at"),
-            milliseconds: number("milliseconds"),
-            moment: number("moment"),
-            records: number("records"),
-            messages: number("messages_opened"),
+            milliseconds: number("duration_ms"),
+            moment: number("timestamp"),
+            records: number("entries"),
+            messages: number("messages_decrypted"),
             partitions: UInt16(node.map.shipped.count),
-            trouble: String((request.arguments["trouble"]?.string ?? "").prefix(200))
+            trouble: String((request.arguments["error"]?.string ?? "").prefix(200))
         )
         do { try drills.note(done, .recovery, of: target) } catch { throw Self.failure(error) }
         return Self.value(done, of: target)
@@ -74,7 +77,9 @@ extension AdminCommands {
     func sampleMessages() throws(AdminFailure) -> AdminValue {
         do {
             guard let cut = try node.cutClosedLogs() else {
-                throw CutFailure(description: "the node is still starting")
+                throw CutFailure(
+                    description: "The node is still starting. Try again when it is ready."
+                )
             }
             var sample = MessageSample()
             for partition in cut.partitions {
@@ -86,7 +91,7 @@ extension AdminCommands {
                     entries = try cut.entries(of: partition, behind: end, maxBytes: 1 << 20)
                 }
             }
-            return ["opened": .integer(Int64(try sample.open(with: node)))]
+            return ["messages_decrypted": .integer(Int64(try sample.open(with: node)))]
         } catch { throw Self.failure(error) }
     }
 
@@ -95,12 +100,11 @@ extension AdminCommands {
     private static func value(_ drill: BackupDrill, of target: String) -> AdminValue {
         [
             "target": .string(target),
-            "restored_until": .string(utc(milliseconds: drill.moment)),
-            "records": .integer(Int64(drill.records)),
-            "messages_opened": .integer(Int64(drill.messages)),
-            "seconds": .integer(Int64((drill.milliseconds + 999) / 1_000)),
-            "partitions_left_out": drill.left == 0
-                ? 0 : .string("from \(drill.left) on, for lack of room: the next drill takes them"),
+            "restored_until": .integer(Int64(drill.moment)),
+            "entries": .integer(Int64(drill.records)),
+            "messages_decrypted": .integer(Int64(drill.messages)),
+            "duration_seconds": .integer(Int64((drill.milliseconds + 999) / 1_000)),
+            "first_skipped_partition": drill.left == 0 ? .null : .integer(Int64(drill.left)),
         ]
     }
 
@@ -121,11 +125,13 @@ extension AdminCommands {
         )
         let now = wallMilliseconds()
         if let last = found.withRecoveryKey, !last.isGood {
-            found.trouble = "it could not be restored with the recovery key: \(last.trouble)"
+            found.trouble = "the restore drill with the recovery key failed: \(last.trouble)"
         } else if let last = found.last, !last.isGood {
-            found.trouble = "the last drill failed: \(last.trouble)"
+            found.trouble = "the last restore drill failed: \(last.trouble)"
         } else if max(found.last?.beganAt ?? 0, plan.startedAt) + DrillSchedule.lateAfter < now {
-            found.trouble = "there was no drill for two weeks: warbler backup drill"
+            found.trouble =
+                "no restore drill has run for more than two weeks; run `warbler backup "
+                + "drill`"
         }
         return found
     }
@@ -133,28 +139,28 @@ extension AdminCommands {
     /// For the table of `backup status`.
     func drillRow(_ target: String, _ found: Drills) -> AdminValue {
         func moment(_ drill: BackupDrill?) -> AdminValue {
-            drill.map { .string(utc(milliseconds: $0.beganAt)) } ?? "never"
+            drill.map { .integer(Int64($0.beganAt)) } ?? .null
         }
         let result: AdminValue =
             switch found.last {
-            case nil: "not yet"
+            case nil: "pending"
             case let last? where !last.isGood: "failed"
-            case let last? where last.left != 0: "good, as far as there was room"
-            case _?: "good"
+            case let last? where last.left != 0: "partial"
+            case _?: "passed"
             }
         return [
             "target": .string(target),
-            "last_drill": moment(found.last),
+            "last_drill_at": moment(found.last),
             "result": result,
-            "took_seconds": found.last.map { .integer(Int64(($0.milliseconds + 999) / 1_000)) }
+            "duration_seconds": found.last.map { .integer(Int64(($0.milliseconds + 999) / 1_000)) }
                 ?? .null,
-            "recovery_key_tried": moment(found.withRecoveryKey),
+            "recovery_key_tested_at": moment(found.withRecoveryKey),
         ]
     }
 
     // MARK: A page for others
 
-    func drillPage(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    func drillReport(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
         let (target, plan) = try plan(of: request)
         return try reading {
             let found = try drills(of: target, plan)
@@ -162,8 +168,9 @@ extension AdminCommands {
                 throw AdminFailure(
                     code: "M_NOT_FOUND",
                     message:
-                        "the server has not tested its backup yet: it does so within a minute of its beginning, or now "
-                        + "by `warbler backup drill`"
+                        "No restore drill has completed for \(target) yet. The first "
+                        + "drill starts automatically after the first backup. To run a "
+                        + "drill now, use `warbler backup drill`."
                 )
             }
             let text = DrillPage(
@@ -172,7 +179,7 @@ extension AdminCommands {
                 last: last,
                 withRecoveryKey: found.withRecoveryKey
             ).text
-            return ["page": .string(try SignedPage.sign(text, by: source.signer))]
+            return ["report": .string(try SignedPage.sign(text, by: source.signer))]
         }
     }
 }

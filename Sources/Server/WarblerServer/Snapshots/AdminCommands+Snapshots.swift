@@ -31,12 +31,16 @@ extension AdminCommands {
         let path = try request.text("file")
         let recipient = try recipient(in: request)
         guard path.hasPrefix("/") else {
-            throw AdminFailure(code: "invalid", message: "`file` must be a full path")
+            throw AdminFailure(
+                code: "invalid",
+                message: "The snapshot file must be an absolute path."
+            )
         }
         guard access(path, F_OK) != 0 else {
             throw AdminFailure(
                 code: "E-SNAPSHOT-WRITE",
-                message: "\(path) is there already, and stays as it is: choose another name"
+                message: "Cannot write the snapshot: \(path) already exists. Choose another "
+                    + "file name."
             )
         }
         do {
@@ -44,15 +48,17 @@ extension AdminCommands {
             if let moment = request.arguments["to"]?.string {
                 guard let milliseconds = milliseconds(utc: moment) else {
                     throw AdminFailure(
-                        code: "E-RESTORE-MOMENT",
-                        message: "\(moment) is no moment: it looks like \(utc(cut.clock))"
+                        code: "E-RESTORE-TIME",
+                        message: "Invalid time \(moment). Specify a time in UTC, such as "
+                            + "\(utc(cut.clock))."
                     )
                 }
                 let end = HybridTimestamp(milliseconds: milliseconds + 999, counter: .max)
                 guard end >= (try source.beginning()) else {
                     throw AdminFailure(
-                        code: "E-RESTORE-MOMENT",
-                        message: "there was no server at \(moment) yet"
+                        code: "E-RESTORE-TIME",
+                        message: "The server did not exist yet at \(moment). Specify a later "
+                            + "time."
                     )
                 }
                 cut = try cut.ending(at: end)
@@ -74,10 +80,10 @@ extension AdminCommands {
                 SnapshotItem.end(records: written.records, clock: manifest.clock).encoded
             )
             return [
-                "file": .string(path), "moment": .string(utc(manifest.clock)),
-                "records": .integer(Int64(written.records)), "bytes": .integer(Int64(size)),
-                "recovery_key": .string(recipient.fingerprint.description),
-                "files_missing": lacking == 0 ? .null : .integer(Int64(lacking)),
+                "file": .string(path), "timestamp": .integer(Int64(manifest.clock.milliseconds)),
+                "entries": .integer(Int64(written.records)), "size_bytes": .integer(Int64(size)),
+                "recovery_key_fingerprint": .string(recipient.fingerprint.description),
+                "missing_files": lacking == 0 ? .null : .integer(Int64(lacking)),
             ]
         } catch { throw Self.failure(error) }
     }
@@ -88,7 +94,7 @@ extension AdminCommands {
         else {
             throw AdminFailure(
                 code: "invalid",
-                message: "`recipient` is no recovery key's public half"
+                message: "The `recipient` argument is not the public key of a recovery key."
             )
         }
         return recipient

@@ -121,15 +121,15 @@ final class BackupDrills: Sendable {
         if drill.isGood {
             logger.record(
                 .notice,
-                "the backup was restored for practice, and is as it should be",
-                [.file: LogValue(target), .duration: LogValue(drill.milliseconds)]
+                "restore drill passed",
+                [.target: LogValue(target), .duration: LogValue(drill.milliseconds)]
             )
         } else {
             logger.record(
                 .error,
-                "the backup was restored for practice, and something is wrong",
+                "restore drill failed",
                 [
-                    .code: "E-BACKUP-DRILL", .file: LogValue(target),
+                    .code: "E-BACKUP-DRILL", .target: LogValue(target),
                     .reason: LogValue(drill.trouble),
                 ]
             )
@@ -149,7 +149,8 @@ final class BackupDrills: Sendable {
         guard case .answered = outcome else {
             throw AdminFailure(
                 code: "unavailable",
-                message: "what came of the drill could not be noted: \(outcome)"
+                message: "The result of the restore drill could not be recorded (\(outcome)). "
+                    + "Check `warbler cluster status`, then run the drill again."
             )
         }
     }
@@ -174,11 +175,17 @@ final class BackupDrills: Sendable {
             try place.check(id: plan.id)
             let newest = try place.newestManifest(signedBy: source.signer.publicKey)
             guard let newest, newest.state.clock > .zero, try source.lineage() == newest.lineage
-            else { throw CutFailure(description: "the first backup is still under way") }
+            else {
+                throw CutFailure(
+                    description:
+                        "The first backup is still in progress. Run the drill again when it is "
+                        + "complete."
+                )
+            }
             manifest = newest
         } catch let error as CutFailure { throw error } catch {
             // `backup status` says so as long as that is so: it says nothing of what lies there.
-            throw CutFailure(description: "\(target): \(error)")
+            throw CutFailure(description: "Cannot read the backup target \(target): \(error)")
         }
         var reader = try BackupReader(place, with: try source.opener)
         drill.moment = reader.manifest.clock.milliseconds
@@ -207,11 +214,11 @@ final class BackupDrills: Sendable {
         }
         drill.rows = UInt64(result["rows"]?.integer ?? 0)
         guard result["equal"]?.bool == true else {
-            let first = result["first"] ?? .null
+            let first = result["first_difference"] ?? .null
             throw ArchiveError.damaged(
-                "what comes of it is not what the servers have: partition "
+                "the restored data differs from the live data: partition "
                     + "\(first["partition"]?.string ?? "?"), \(first["table"]?.string ?? "?"), "
-                    + (first["what"]?.string ?? "?")
+                    + (first["problem"]?.string ?? "?")
             )
         }
         drill.messages = UInt64(try sample.open(with: source.node))
@@ -224,7 +231,11 @@ final class BackupDrills: Sendable {
         while let late = partitions.first(where: { source.node.applied($0) < rows.end(of: $0) }) {
             try goOn()
             guard wallMilliseconds() < end else {
-                throw CutFailure(description: "partition \(late) of this node is behind the backup")
+                throw CutFailure(
+                    description:
+                        "Partition \(late) on this node is behind the backup. Run the drill "
+                        + "again when the node has caught up."
+                )
             }
             usleep(50_000)
         }
@@ -249,7 +260,8 @@ final class BackupDrills: Sendable {
                 guard chosen.isEmpty else { return ([.control] + chosen, partition.raw) }
                 throw AdminFailure(
                     code: "E-DISK-LOW",
-                    message: "the disk has no room for a drill: free some \(size >> 20) MiB"
+                    message: "There is not enough disk space for a restore drill. Free about "
+                        + "\(size >> 20) MiB in \(files.directory)."
                 )
             }
             chosen.append(partition)

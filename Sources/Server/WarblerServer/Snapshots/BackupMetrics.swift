@@ -9,12 +9,12 @@ struct BackupMetrics {
     let shipper: BackupShipper
 
     func register(with metrics: Metrics) {
-        metrics.family(.backupGoesOn) { [shipper] in
+        metrics.family(.backupHealthy) { [shipper] in
             shipper.shipped.map { Metrics.Sample($0.isGood ? 1 : 0, $0.target) }
         }
         family(.backupDrillTime, of: metrics) { Double($0.beganAt) / 1_000 }
         family(.backupDrillSeconds, of: metrics) { Double($0.milliseconds) / 1_000 }
-        family(.backupDrillGood, of: metrics) { $0.isGood ? 1 : 0 }
+        family(.backupDrillSuccess, of: metrics) { $0.isGood ? 1 : 0 }
     }
 
     private func family(

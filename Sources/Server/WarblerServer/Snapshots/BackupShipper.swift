@@ -110,8 +110,8 @@ final class BackupShipper: @unchecked Sendable {
     func trouble(of target: String) -> String? {
         guard let word = word.withLock({ $0 }) else { return troubles.withLock { $0[target] } }
         guard monotonicMilliseconds() < word.heardAt + Self.silenceMilliseconds else {
-            return "no node ships: partition 0 has no leader, or it cannot be heard here. "
-                + "See warbler cluster status"
+            return "no node is running the backup, because partition 0 has no leader or this "
+                + "node cannot reach the leader; run `warbler cluster status`"
         }
         return word.troubles[target].map { trouble in
             word.node.map { "node \($0): \(trouble)" } ?? trouble
@@ -149,7 +149,7 @@ final class BackupShipper: @unchecked Sendable {
         do { plans = try source.node.view().reader(.control).backupPlans() } catch {
             return logger.record(
                 .error,
-                "what is to be backed up cannot be read",
+                "cannot read backup targets",
                 [.code: "E-BACKUP-TARGET", .reason: LogValue("\(error)")]
             )
         }
@@ -189,12 +189,12 @@ final class BackupShipper: @unchecked Sendable {
         }
         guard (before == nil) != (trouble == nil) else { return }
         guard let trouble else {
-            return logger.record(.notice, "the backup goes on", [.file: LogValue(target)])
+            return logger.record(.notice, "backup resumed", [.target: LogValue(target)])
         }
         logger.record(
             .error,
-            "the backup stands still: it goes on by itself once that is put right",
-            [.code: "E-BACKUP-TARGET", .file: LogValue(target), .reason: LogValue(trouble)]
+            "backup stalled; retrying",
+            [.code: "E-BACKUP-TARGET", .target: LogValue(target), .reason: LogValue(trouble)]
         )
     }
 }

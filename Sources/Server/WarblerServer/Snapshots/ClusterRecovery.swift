@@ -49,7 +49,10 @@ struct ClusterRecovery: Sendable {
                 return try run(&survivor, isMeant: request.flag("confirm"), progress)
             }
             if let result { return result }
-            throw AdminFailure(code: "unavailable", message: "that is under way already")
+            throw AdminFailure(
+                code: "unavailable",
+                message: "Quorum loss recovery is already in progress on this node."
+            )
         } catch { throw AdminCommands.failure(error) }
     }
 
@@ -64,12 +67,13 @@ struct ClusterRecovery: Sendable {
         let isAhead = moment.milliseconds > wallMilliseconds()
         guard isMeant else {
             return [
-                "complete_until": .string(utc(moment)),
+                "complete_until": .integer(Int64(moment.milliseconds)),
                 "partitions": .array(rows),
-                "next": .string(
-                    (isAhead ? "the cluster's clock is ahead of this machine's time; " : "")
-                        + "what was said after that may be missing, and the other nodes stay out for good. "
-                        + "To go on with this: warbler cluster recover --yes"
+                "next_step": .string(
+                    (isAhead ? "The cluster's clock is ahead of this machine's clock. " : "")
+                        + "This was a dry run. Writes after \(utc(moment)) may be lost, "
+                        + "and the other nodes will be removed permanently. To proceed, "
+                        + "run `warbler cluster recover --yes`."
                 ),
             ]
         }
@@ -85,7 +89,7 @@ struct ClusterRecovery: Sendable {
         let end = survivor.manifest.clock
         let folder = RestoredFolder(configuration: settings, mode: mode, root: files.root)
         let written = try folder.fill(from: &survivor, until: end) {
-            progress(["percent": .integer(Int64($0)), "seconds_left": .integer(Int64($1))])
+            progress(["percent": .integer(Int64($0)), "remaining_seconds": .integer(Int64($1))])
         }
         // It took a while: the others may have come back.
         try checkMajorityIsLost()
@@ -98,9 +102,9 @@ struct ClusterRecovery: Sendable {
         // The answer goes out first.
         DispatchQueue.global().asyncAfter(deadline: .now() + 0.2) { kill(getpid(), SIGTERM) }
         return [
-            "complete_until": .string(utc(moment)),
-            "records": .integer(Int64(written.records)),
-            "damaged_records": .integer(Int64(survivor.lost)),
+            "complete_until": .integer(Int64(moment.milliseconds)),
+            "entries": .integer(Int64(written.records)),
+            "corrupt_entries": .integer(Int64(survivor.lost)),
         ]
     }
 
@@ -115,14 +119,18 @@ struct ClusterRecovery: Sendable {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
                 message:
-                    "this node lacks some of its copies, and others are up: recover on one of those, or stop them "
-                    + "if they lack some, too"
+                    """
+                    Some replicas on this node are missing or corrupt, and other nodes are \
+                    running. Run the recovery on one of those nodes. If their replicas are \
+                    also incomplete, stop those nodes and try again here.
+                    """
             )
         }
         guard lacksCopies || !picture.withoutQuorum.isEmpty else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
-                message: "enough nodes are up, and nothing is lost: warbler cluster status"
+                message: "The cluster still has a quorum, so quorum loss recovery is not "
+                    + "needed. See `warbler cluster status`."
             )
         }
     }
@@ -139,7 +147,9 @@ struct ClusterRecovery: Sendable {
             throw AdminFailure(
                 code: "E-DISK-LOW",
                 message:
-                    "that takes another \(size >> 20) MiB in \(directory), and \(free >> 20) are free"
+                    "Quorum loss recovery needs \(size >> 20) MiB of free space in "
+                    + "\(directory), but only \(free >> 20) MiB is available. Free some "
+                    + "space and try again."
             )
         }
     }
@@ -149,15 +159,16 @@ struct ClusterRecovery: Sendable {
         let heard = try view.picture().groups
         return try survivor.partitions.map { partition in
             let (last, other) = try survivor.end(of: partition)
+            let completeUntil = survivor.wholeUntil[partition] ?? .zero
             let applied = survivor.agreed?.ends[partition] ?? .zero
             let committed = heard.first { $0.partition == partition }?.committed ?? .zero
             return [
                 "partition": .string(partition.description),
-                "complete_until": .string(utc(survivor.wholeUntil[partition] ?? .zero)),
-                "records": .integer(Int64(last.raw)),
-                "from": other.map { .string("node \($0)") } ?? "here",
-                "perhaps_never_answered": .integer(Int64(last.raw - min(last.raw, applied.raw))),
-                "known_to_be_missing": .integer(
+                "complete_until": .integer(Int64(completeUntil.milliseconds)),
+                "entries": .integer(Int64(last.raw)),
+                "source": other.map { .string("node \($0)") } ?? "this node",
+                "unacknowledged_entries": .integer(Int64(last.raw - min(last.raw, applied.raw))),
+                "missing_entries": .integer(
                     Int64(
                         max(
                             committed.raw - min(committed.raw, last.raw),

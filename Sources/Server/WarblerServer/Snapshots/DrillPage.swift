@@ -12,68 +12,71 @@ struct DrillPage {
 
     var text: String {
         """
-        CAN THE CHAT SERVER \(serverName) BE RESTORED FROM ITS BACKUP?
+        BACKUP RESTORE DRILL REPORT
 
-        \(verdict)
+        Server:         \(serverName)
+        Backup target:  \(target)
+        Drill date:     \(Self.day(last.beganAt))
+        Result:         \(verdict)
 
-        What is needed after a loss of all machines
-          - The backup, which the server writes within seconds, encrypted, to
-            \(target)
-            This page cannot tell whether that is in another building: ask.
-          - The recovery key. The server does not have it: it is in the recovery file, which people
-            keep. \(recoveryKey)
-          - An empty machine, and this server's software.
+        1. Automatic restore drill
+          The server tests its backup every week. It rebuilds its data from the backup in a
+          temporary location, compares the result with the live data, and deletes the copy.
 
-        What the server tested by itself, as it does every week
-          It read the backup from its beginning, built a second copy of its data from that alone,
-          compared the copy with what people see, and threw it away.
-          Test began:             \(Self.moment(last.beganAt))
-          Test took:              \(Self.duration(last.milliseconds))
-          Backup held all up to:  \(Self.moment(last.moment))
-          Stored events read:     \(Self.grouped(last.records))
-          Compared:               \(compared)
-          Sample:                 \(last.messages) messages from the whole time were decrypted and read
+          Started:                    \(Self.moment(last.beganAt))
+          Duration:                   \(Self.duration(last.milliseconds))
+          Backup complete up to:      \(last.moment == 0 ? "unknown" : Self.moment(last.moment))
+          Log entries read:           \(Self.grouped(last.records))
+          Database records compared:  \(Self.grouped(last.rows))
+          Sample messages decrypted:  \(Self.grouped(last.messages))
 
-        Is this page genuine?
-          Whoever keeps the recovery file can tell, on any machine with the software:
-          warbler backup page --check THIS-FILE
+          \(comparison)
+
+        2. Recovery key test
+          The backup is encrypted, and a real restore requires the recovery key. The server does
+          not store this key, so the automatic drill cannot test it. An administrator tests the
+          key with this command: warbler backup drill --recovery-file FILE
+
+          \(recoveryKey)
+
+        3. Requirements for disaster recovery
+          A restore after the loss of all machines requires:
+          - the backup, which the server updates continuously at the target named above;
+          - the recovery file, which contains the recovery key and is kept by the administrators;
+          - a machine with the Warbler software and an empty data directory.
+          This report does not confirm that the backup or the recovery file is stored off site.
+
+        4. Authenticity
+          The server has signed this report. To verify the signature, run this command on any
+          machine with the Warbler software and the recovery file:
+          warbler backup report --check REPORT-FILE --recovery-file FILE
 
         """
     }
 
-    private var compared: String {
-        let rows = "\(Self.grouped(last.rows)) entries made from them"
-        guard last.isGood else { return "\(rows), as far as the test came" }
-        return last.left == 0
-            ? "all \(rows), and all were equal"
-            : "\(rows), and all were equal; the disk had no room for the rest, which is next"
+    private var verdict: String {
+        guard last.isGood else { return "FAILED. The automatic drill found an error (section 1)." }
+        let passed = last.left == 0 ? "PASSED" : "PARTIALLY PASSED (section 1)"
+        switch withRecoveryKey {
+        case let tried? where tried.isGood: return "\(passed). The recovery key has been tested."
+        case nil: return "\(passed). The recovery key has not been tested (section 2)."
+        case _?: return "FAILED. The last restore with the recovery key failed (section 2)."
+        }
     }
 
-    private var verdict: String {
-        guard last.isGood else {
-            return "NOT AS IT SHOULD BE, as of \(Self.day(last.beganAt)): \(last.trouble)"
-        }
-        let day = "as of \(Self.day(last.beganAt))"
-        switch withRecoveryKey {
-        case let tried? where tried.isGood: return "YES, \(day), with the recovery key."
-        case nil:
-            return "YES, \(day), if the recovery key is the right one: nobody has tried it yet."
-        case _?:
-            return "PERHAPS NOT, \(day): the backup is whole, but the recovery key did not open it."
-        }
+    private var comparison: String {
+        guard last.isGood else { return "The drill failed: \(last.trouble)" }
+        guard last.left != 0 else { return "All compared records matched the live data." }
+        return "All compared records matched the live data, but there was not enough disk space\n"
+            + "  to test all of the data. The next drill continues with the remaining data."
     }
 
     private var recoveryKey: String {
-        guard let tried = withRecoveryKey else {
-            return "Nobody has tried it yet. To do so:\n"
-                + "    warbler backup drill --recovery-file FILE"
-        }
+        guard let tried = withRecoveryKey else { return "The recovery key has not been tested." }
         let day = Self.day(tried.beganAt)
-        guard tried.isGood else {
-            return "It was tried on \(day), and FAILED:\n    \(tried.trouble)"
-        }
-        return "It was last tried on \(day): everything was restored\n"
-            + "    with it, and a server started from that, in \(Self.duration(tried.milliseconds))."
+        guard tried.isGood else { return "The last test, on \(day), failed: \(tried.trouble)" }
+        return "The last test, on \(day), passed. Restoring the backup and starting a server\n"
+            + "  from the restored data took \(Self.duration(tried.milliseconds))."
     }
 
     // MARK: As people write it

@@ -57,8 +57,9 @@ struct DrilledFiles {
             } catch is BlobError { continue }
         }
         throw ArchiveError.damaged(
-            "of the uploaded files, \(wrong.count) were missing or damaged, such as media/\(first); "
-                + "\(mended) of them were shipped again"
+            "uploaded files in the backup were missing or corrupt (\(wrong.count) "
+                + "affected, \(mended) copied to the backup again), for example "
+                + "media/\(first)"
         )
     }
 

@@ -31,7 +31,8 @@ struct MessageSample {
         let count = try openAll(with: node)
         guard count > 0 || !messages.contains(where: { isKeyLost($0, node) }) else {
             throw ArchiveError.damaged(
-                "none of \(messages.count) messages can be read: their keys are missing"
+                "none of the \(messages.count) sampled messages can be decrypted, "
+                    + "because their keys are missing"
             )
         }
         return count

@@ -69,8 +69,10 @@ enum RecoveredFolder {
         let words = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isWhitespace)
         guard words.count == 2, let old = words.last, old.hasPrefix(oldPrefix) else {
             throw StartFailure(
-                "E-DISK-DAMAGED",
-                "\(note(in: directory)) cannot be read: it says where the data from before a recovery are",
+                "E-DISK-CORRUPT",
+                "Cannot complete the quorum loss recovery: the file "
+                    + "\(note(in: directory)) is corrupt. This file names the directory that "
+                    + "contains the data from before the recovery.",
                 exitStatus: 74
             )
         }
@@ -92,7 +94,8 @@ enum RecoveredFolder {
             guard rename("\(source)/\(name)", "\(target)/\(name)") == 0 else {
                 throw StartFailure(
                     "E-DISK-IO",
-                    "\(source)/\(name) cannot be moved: \(String(cString: strerror(errno)))",
+                    "Cannot move \(source)/\(name) to \(target): "
+                        + "\(String(cString: strerror(errno)))",
                     exitStatus: 74
                 )
             }

@@ -33,8 +33,9 @@ struct RestoreCluster {
     static func checkIsWhole(_ directory: String) throws {
         guard access(note(in: directory), F_OK) != 0 else {
             throw StartFailure(
-                "E-RESTORE-CUTOFF",
-                "a restore into \(directory) was cut off: run the same line again",
+                "E-RESTORE-INTERRUPTED",
+                "A restore into \(directory) was interrupted. Run the same restore "
+                    + "command again.",
                 exitStatus: 78
             )
         }
@@ -47,7 +48,9 @@ struct RestoreCluster {
         guard let place = try place ?? newestTarget(of: recovery) else {
             throw StartFailure(
                 "E-SNAPSHOT-READ",
-                "\(recoveryFile) names no place with backups that is there: say --from PLACE",
+                "The recovery file \(recoveryFile) lists no target that contains a "
+                    + "complete backup. Specify a backup target or a snapshot file with "
+                    + "--from.",
                 exitStatus: 64
             )
         }
@@ -56,7 +59,7 @@ struct RestoreCluster {
             result = try restore(from: place, with: recovery)
         } catch let error as ArchiveError {
             let code = if case .otherKey = error { "E-SNAPSHOT-KEY" } else { "E-SNAPSHOT-READ" }
-            throw StartFailure(code, "\(place): \(error); nothing was restored", exitStatus: 78)
+            throw StartFailure(code, "Nothing was restored from \(place): \(error)", exitStatus: 78)
         } catch let error as SystemFailure {
             throw StartFailure("E-SNAPSHOT-READ", "\(error)", exitStatus: 74)
         } catch { throw StartFailure(error) }
@@ -73,12 +76,13 @@ struct RestoreCluster {
                 // The latest moment may be there.
                 throw StartFailure(
                     "E-SNAPSHOT-READ",
-                    "\(target): \(error). To do without it, say --from PLACE",
+                    "Cannot read the backup target \(target): \(error). To restore "
+                        + "from a different source, specify it with --from.",
                     exitStatus: 78
                 )
             }
             guard let state = found?.state, state.clock > .zero else {
-                writeError("there is no whole backup at \(target)")
+                writeError("Skipping \(target), because it contains no complete backup.")
                 continue
             }
             let isLater = newest.map {
@@ -95,12 +99,18 @@ struct RestoreCluster {
             throw StartFailure("E-SNAPSHOT-KEY", "\(error)", exitStatus: 78)
         }
         guard text != nil else {
-            throw StartFailure("E-SNAPSHOT-KEY", "there is no \(recoveryFile)", exitStatus: 78)
+            throw StartFailure(
+                "E-SNAPSHOT-KEY",
+                "The recovery file \(recoveryFile) does not exist.",
+                exitStatus: 78
+            )
         }
         guard let text, let recovery = RecoveryFile(String(decoding: text, as: UTF8.self)) else {
             throw StartFailure(
                 "E-SNAPSHOT-KEY",
-                "\(recoveryFile) holds no recovery key: it has 14 groups of four letters and digits",
+                "\(recoveryFile) does not contain a valid recovery key. A recovery key "
+                    + "consists of 14 groups of four letters and digits. Check the file for "
+                    + "typing errors.",
                 exitStatus: 78
             )
         }
@@ -109,7 +119,7 @@ struct RestoreCluster {
 
     /// Where it was restored from goes with the answer: a recovery file may name several.
     private static func note(_ place: String, in result: AdminValue) -> AdminValue {
-        .object((result.object ?? []) + [.init("from", .string(place))])
+        .object((result.object ?? []) + [.init("source", .string(place))])
     }
 
     private func restore(from place: String, with recovery: RecoveryFile) throws -> AdminValue {
@@ -129,8 +139,10 @@ struct RestoreCluster {
         }
         guard keysOf == nil else {
             throw StartFailure(
-                "E-RESTORE-MOMENT",
-                "a snapshot has the keys of its own moment only: leave out --keys-of",
+                "E-RESTORE-TIME",
+                "--restore-keys-as-of cannot be used with a snapshot, because a "
+                    + "snapshot contains no earlier keys. Omit the option, or restore from a "
+                    + "backup target.",
                 exitStatus: 64
             )
         }
@@ -141,8 +153,9 @@ struct RestoreCluster {
     private static func milliseconds(_ moment: String) throws -> UInt64 {
         guard let milliseconds = Threads.milliseconds(utc: moment) else {
             throw StartFailure(
-                "E-RESTORE-MOMENT",
-                "\(moment) is no moment: it looks like \(utc(milliseconds: wallMilliseconds()))",
+                "E-RESTORE-TIME",
+                "Invalid time \(moment). Specify a time in UTC, such as "
+                    + "\(utc(milliseconds: wallMilliseconds())).",
                 exitStatus: 64
             )
         }
@@ -153,17 +166,19 @@ struct RestoreCluster {
     private func end(of manifest: SnapshotManifest, isOver: Bool = false) throws -> HybridTimestamp
     {
         guard let moment else { return manifest.clock }
-        // To the end of that second.
-        let milliseconds = try Self.milliseconds(moment) + 999
-        let end = HybridTimestamp(milliseconds: milliseconds, counter: .max)
-        guard isOver || end <= manifest.clock else {
+        let second = try Self.milliseconds(moment)
+        let end = HybridTimestamp(milliseconds: second + 999, counter: .max)
+        if isOver { return end }
+        // Commands display the end of a backup rounded down to a second, so that second is valid.
+        guard second <= manifest.clock.milliseconds else {
             throw StartFailure(
-                "E-RESTORE-MOMENT",
-                "everything is there until \(utc(manifest.clock)), and not until \(moment)",
+                "E-RESTORE-TIME",
+                "Cannot restore to \(moment), because the backup ends at "
+                    + "\(utc(manifest.clock)). Specify an earlier time, or omit --to.",
                 exitStatus: 64
             )
         }
-        return end
+        return min(end, manifest.clock)
     }
 
     private func restore<Source: RestoreSource & ~Copyable>(
@@ -178,7 +193,9 @@ struct RestoreCluster {
         guard manifest.mode == mode.name else {
             throw StartFailure(
                 "E-NODE-BENCH",
-                "the backup is of a server in the mode \(manifest.mode), this one's is \(mode.name)",
+                "The backup was created in the storage mode \(manifest.mode), but this "
+                    + "server uses the mode \(mode.name). Restore with the same benchmark "
+                    + "options as the original server.",
                 exitStatus: 78
             )
         }
@@ -188,12 +205,16 @@ struct RestoreCluster {
         } else if try RecoveredFolder.hasData(in: directory) {
             throw StartFailure(
                 "E-RESTORE-DATA",
-                "\(directory) has the data of a server: nothing was changed. If they were just restored, start it: "
-                    + "Deploy/run. If nobody needs them: Deploy/run --uninstall --purge",
+                """
+                Cannot restore into \(directory), because it already contains server data. \
+                Nothing was changed. To start the server with the existing data, run \
+                `Deploy/run`. To delete that data permanently, run `Deploy/run --uninstall \
+                --purge`.
+                """,
                 exitStatus: 78
             )
         }
-        try TextFile.write("this folder holds a part of a backup\n", to: note)
+        try TextFile.write("This directory contains an incomplete restore.\n", to: note)
         let written: RestoredLogs
         do {
             written = try RestoredFolder(
@@ -212,21 +233,26 @@ struct RestoreCluster {
         try DeferredActs(in: directory).add(offline: request)
         try removeFile(note)
         try NodeFiles.syncFolder(of: note)
-        if let trouble = written.record.trouble { writeError(trouble) }
+        if let trouble = written.record.trouble { writeError("Warning: \(trouble)") }
         if let trouble = reader.trouble {
             writeError(
-                "\(trouble). Whoever was logged out, closed an account or changed a password after that may be "
-                    + "able to come back in: look at `warbler user list`"
+                """
+                Warning: part of the backup after the restore point is unreadable \
+                (\(trouble)). Sign-outs, account deactivations and password changes in that \
+                part were not applied, so revoked credentials may be valid again. Review the \
+                accounts with `warbler user list`.
+                """
             )
         }
         return [
             "server_name": .string(manifest.serverName),
             "partitions": .integer(Int64(manifest.partitions)),
-            "moment": .string(utc(end)),
-            "records": .integer(Int64(written.records)),
-            "left_out_until": end < manifest.clock ? .string(utc(manifest.clock)) : .null,
-            "comes_back": .array(written.comesBack.map { .string($0) }),
-            "files_damaged": .integer(Int64(written.filesDamaged)),
+            "timestamp": .integer(Int64(end.milliseconds)),
+            "entries": .integer(Int64(written.records)),
+            "excluded_until": end < manifest.clock
+                ? .integer(Int64(manifest.clock.milliseconds)) : .null,
+            "restored_keys": .array(written.comesBack.map { .string($0) }),
+            "corrupt_files": .integer(Int64(written.filesDamaged)),
         ]
     }
 

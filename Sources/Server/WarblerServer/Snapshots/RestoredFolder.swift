@@ -22,7 +22,7 @@ struct RestoredFolder {
         from reader: inout Source,
         until end: HybridTimestamp,
         told: (_ percent: Int, _ secondsLeft: Int) -> Void = {
-            writeError("\($0) % restored, about \($1) s left")
+            writeError("Restoring: \($0)% complete, about \($1) s remaining")
         }
     ) throws -> RestoredLogs {
         let directory = configuration.data.directory

@@ -263,8 +263,8 @@ struct RestoredLogs {
         if logs[.audit] == nil { logs[.audit] = restoration.begin(.audit, in: store, into: &batch) }
         guard logs.count == PartitionMap(count: Int(manifest.partitions)).shipped.count else {
             throw StartFailure(
-                "E-RESTORE-MOMENT",
-                "there was no server at \(utc(end)) yet",
+                "E-RESTORE-TIME",
+                "The server did not exist yet at \(utc(end)). Specify a later time.",
                 exitStatus: 64
             )
         }

@@ -16,11 +16,11 @@ struct RestoredRecord {
     /// The lines of the restore itself.
     func lines(of restored: ClusterRestored, isRecovery: Bool, keysRevived: Int) -> [Fact] {
         var details = [
-            AuditDetail("moment", utc(milliseconds: restored.moment)),
-            AuditDetail("incarnation", String(restored.incarnation)),
+            AuditDetail("restore_point", utc(milliseconds: restored.moment)),
+            AuditDetail("timeline", String(restored.incarnation)),
         ]
-        if keysRevived > 0 { details.append(AuditDetail("keys_brought_back", String(keysRevived))) }
-        if trouble != nil { details.append(AuditDetail("record", "not whole")) }
+        if keysRevived > 0 { details.append(AuditDetail("keys_restored", String(keysRevived))) }
+        if trouble != nil { details.append(AuditDetail("audit_log", "incomplete")) }
         return [(begunAt, AuditAct.Outcome.begun), (restored.at, .done)].map { time, outcome in
             let line = AuditLine(
                 time: time,

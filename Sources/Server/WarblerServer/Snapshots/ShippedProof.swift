@@ -37,7 +37,8 @@ extension SnapshotSource {
             guard try cut.end(of: partition).index >= last, own ?? clock == clock else {
                 throw CutFailure(
                     description:
-                        "this server lacks records that lie there: its data are an older copy, or were damaged. "
+                        "the backup contains log entries that this server does not "
+                        + "have, so the data directory is an older copy or is corrupt. "
                         + Self.choice(until: newest)
                 )
             }
@@ -46,7 +47,8 @@ extension SnapshotSource {
         guard keys >= newest.proof.keys else {
             throw CutFailure(
                 description:
-                    "\(newest.proof.keys - keys) keys that lie there are lost on this server. "
+                    "the backup contains keys that this server has lost "
+                    + "(\(newest.proof.keys - keys) in total). "
                     + Self.choice(until: newest)
             )
         }
@@ -54,8 +56,9 @@ extension SnapshotSource {
     }
 
     private static func choice(until newest: BackupManifest) -> String {
-        "Restore what is there, until \(utc(newest.state.clock)): Deploy/run --restore; or keep it, and go on with "
-            + "what is here in an empty folder: warbler backup start"
+        "Either restore the backup, which is complete up to "
+            + "\(utc(newest.state.clock)), with `Deploy/run --restore`, or keep the current "
+            + "data and back it up to an empty target with `warbler backup start`."
     }
 }
 

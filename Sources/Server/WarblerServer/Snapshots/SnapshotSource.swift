@@ -111,7 +111,7 @@ struct SnapshotSource: Sendable {
         let erasure = try node.keyErasure()
         guard erasure.begunAt == .zero || erasure.isComplete else {
             // A new replica may not have all of them before that.
-            throw CutFailure(description: "the keys are being written anew: try again in a moment")
+            throw CutFailure(description: "Key erasure is in progress. Try again shortly.")
         }
         return try describe(at: clock, history: node.history())
     }
@@ -162,8 +162,8 @@ struct SnapshotSource: Sendable {
         guard let secret = node.keys.unwrap(wrapped) else {
             throw KeyError(
                 .unknownEpoch,
-                "key \(id) does not open",
-                remedy: "restore the newest CLUSTER-KEYRING of this node"
+                "Key \(id) cannot be decrypted",
+                remedy: "Restore the newest copy of this node's CLUSTER-KEYRING file"
             )
         }
         let header = try WrappedHeader(of: wrapped[...])

@@ -116,13 +116,15 @@ struct SurvivorSource: RestoreSource {
         if let gone = try left.first(where: { try end(of: $0).index == .zero }) {
             throw CutFailure(
                 description:
-                    "nothing is left here of partition \(gone): recover on another node, or restore a backup"
+                    "This node has no log entries for partition \(gone). Run the "
+                    + "recovery on another node, or restore from a backup."
             )
         }
         guard let first = try keys(from: 1).first, first.id == 1, !first.wrapped.isEmpty else {
             throw CutFailure(
                 description:
-                    "the server's own keys are lost here: recover on another node, or restore a backup"
+                    "The server's internal keys are missing on this node. Run the "
+                    + "recovery on another node, or restore from a backup."
             )
         }
     }
@@ -165,7 +167,8 @@ struct SurvivorSource: RestoreSource {
                     )
                     if let found { return found }
                     throw CutFailure(
-                        description: "node \(other) has more than this one: give the command there"
+                        description: "Node \(other) has considerably more recent data than this "
+                            + "node. Run `warbler cluster recover` on node \(other)."
                     )
                 }
                 guard let own = try cut.last(of: partition) else { continue }
@@ -197,7 +200,9 @@ struct SurvivorSource: RestoreSource {
         return (last.index, tail.node)
     }
 
-    var recordTrouble: String? { damaged[.audit] == 0 ? nil : "lines of the record are damaged" }
+    var recordTrouble: String? {
+        damaged[.audit] == 0 ? nil : "the audit log contains corrupt entries"
+    }
 
     func owedLines() throws -> OwedLines {
         var owed = OwedLines()

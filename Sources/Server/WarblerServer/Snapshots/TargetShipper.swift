@@ -224,10 +224,10 @@ final class TargetShipper: @unchecked Sendable {
         let last = closed.min { $0.1 < $1.1 }
         let partition = "partition \(last?.0 ?? .control)"
         guard let moment = last?.1, moment > .zero else {
-            return Waits("this node does not know yet what it lacks of \(partition)")
+            return Waits("this node has not yet confirmed that \(partition) is up to date")
         }
         return Waits(
-            "of \(partition), this node knows that it has all up to \(utc(moment)), and no more"
+            "this node has confirmed \(partition) only up to \(utc(moment))"
         )
     }
 
@@ -249,7 +249,8 @@ final class TargetShipper: @unchecked Sendable {
             BackupManifest.common(lineage, newest.lineage) != nil
         else {
             throw ArchiveError.foreign(
-                "the cluster was restored from there, and goes on elsewhere: choose an empty folder"
+                "the target is now used by another cluster, such as one that was "
+                    + "restored from it; choose an empty directory"
             )
         }
         let era = newest.era + (lineage == newest.lineage ? 0 : 1)
@@ -281,7 +282,7 @@ final class TargetShipper: @unchecked Sendable {
         guard let newest else { return next }
         let isOwn = newest.lineage == lineage
         guard !isOwn || next.state.nextKeyID >= newest.state.nextKeyID else {
-            throw CutFailure(description: "this node does not have all keys yet")
+            throw CutFailure(description: "this node has not received all keys yet")
         }
         next.merged = newest.merged
         next.log = newest.log

@@ -6,9 +6,13 @@ import AuditTrail
 struct AuditCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "audit",
-        abstract: "Reads the record of logins and privileged acts, and proves that nobody bent it.",
+        abstract: "Search, export and verify the tamper-evident audit log.",
         discussion:
-            "Reading it is recorded, too. Specs/Explanation/AuditLogAndPrivacy.md says what it holds, and for how long.",
+            """
+            The audit log records logins, account changes and administrative actions. Searching \
+            or exporting the audit log is also recorded. Specs/Explanation/AuditLogAndPrivacy.md \
+            describes the contents and the retention periods.
+            """,
         subcommands: [
             AuditList.self, AuditShow.self, AuditStatus.self, AuditExport.self, AuditVerify.self,
         ]
@@ -17,7 +21,12 @@ struct AuditCommands: ParsableCommand {
 
 /// Where lines are read.
 struct RecordOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("Read this export, and ask no server.", valueName: "folder"))
+    @Option(
+        help: ArgumentHelp(
+            "Read from a directory created by `warbler audit export` instead of from a server.",
+            valueName: "directory"
+        )
+    )
     var export: String?
     @OptionGroup var node: NodeOptions
 
@@ -34,34 +43,64 @@ struct RecordOptions: ParsableArguments {
 struct AuditList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Lists the newest lines, oldest first."
+        abstract: "List the most recent audit entries that match the filters, oldest first.",
+        discussion: """
+            If older entries remain to be searched, the command prints the --before value for the \
+            next page. Personal data is shown as (erased) if its retention period has ended or \
+            its user was erased. It is shown as (encrypted) if you read an export that was \
+            created without --include-identities.
+            """
     )
 
     @Option(
-        help: ArgumentHelp("Only what this person did, approved, or underwent.", valueName: "name")
+        help: ArgumentHelp(
+            """
+            Show only entries in which this user is the actor, the approver or the subject. \
+            Accepts a user name, a full user ID or a Unix user name.
+            """,
+            valueName: "name"
+        )
     )
-    var who: String?
-    @Option(help: "Only these, such as login, user, or user.lock.") var action: String?
-    @Option(help: ArgumentHelp("From this day or moment on, in UTC.", valueName: "time"))
+    var user: String?
+    @Option(
+        help:
+            "Show only this action (such as login or user.lock) or group of actions (such as user)."
+    ) var action: String?
+    @Option(
+        help: ArgumentHelp(
+            """
+            Show only entries at or after this UTC date or time, such as 2026-12-24 or '2026-12-24 \
+            17:30'.
+            """,
+            valueName: "time"
+        )
+    )
     var since: String?
-    @Option(help: ArgumentHelp("Up to that one.", valueName: "time")) var until: String?
-    @Option(help: ArgumentHelp("Only lines before this one.", valueName: "line")) var before: Int64?
-    @Option(help: "How many at most.") var count: Int64 = 50
+    @Option(
+        help: ArgumentHelp("Show only entries before this UTC date or time.", valueName: "time")
+    ) var until: String?
+    @Option(
+        help: ArgumentHelp(
+            "Show only entries with a number lower than this one.",
+            valueName: "number"
+        )
+    ) var before: Int64?
+    @Option(help: "The maximum number of entries to show, from 1 to 10000.") var count: Int64 = 50
     @OptionGroup var record: RecordOptions
 
     func run() throws {
         func text(_ given: String?) -> AdminValue { given.map { .string($0) } ?? .null }
         let arguments: AdminValue = [
-            "who": text(who), "action": text(action), "since": text(since), "until": text(until),
+            "user": text(user), "action": text(action), "since": text(since), "until": text(until),
             "before": before.map { .integer($0) } ?? .null, "count": .integer(count),
         ]
         let answer = try record.call("audit.list", arguments) {
             try LineSearch(arguments).run(in: $0.checkpoint.size, read: $0.lines)
         }
         guard !record.node.json else { return record.node.show(answer) }
-        record.node.show(.array((answer["lines"]?.array ?? []).map(Self.row)))
-        if let line = answer["more_before"]?.integer {
-            Terminal.note("Further back: --before \(line)\n")
+        record.node.show(.array((answer["entries"]?.array ?? []).map(Self.row)))
+        if let line = answer["next_before"]?.integer {
+            Terminal.note("To search older entries, add --before \(line)\n")
         }
     }
 
@@ -78,15 +117,15 @@ struct AuditList: ParsableCommand {
 struct AuditShow: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "show",
-        abstract: "Shows all of one line."
+        abstract: "Show all fields of one audit entry."
     )
 
-    @Argument(help: "Its number.") var line: Int64
+    @Argument(help: "The entry number, as shown by `warbler audit list`.") var number: Int64
     @OptionGroup var record: RecordOptions
 
     func run() throws {
-        let answer = try record.call("audit.show", ["line": .integer(line)]) {
-            try LineSearch.line(line, in: $0.checkpoint.size, read: $0.lines)
+        let answer = try record.call("audit.show", ["entry": .integer(number)]) {
+            try LineSearch.line(number, in: $0.checkpoint.size, read: $0.lines)
         }
         record.node.show(answer)
     }
@@ -95,8 +134,11 @@ struct AuditShow: ParsableCommand {
 struct AuditStatus: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
-        abstract: "Says how long the record is, and how far syslog has it.",
-        discussion: "Exit status 2 where the syslog receiver does not get it."
+        abstract: "Show the size of the audit log and the state of syslog forwarding.",
+        discussion: """
+            The command exits with status 2 if entries cannot be delivered to the syslog \
+            receiver.
+            """
     )
 
     @OptionGroup var node: NodeOptions
@@ -104,7 +146,7 @@ struct AuditStatus: ParsableCommand {
     func run() throws {
         let answer = try node.call("audit.status")
         node.show(answer)
-        if answer["syslog"]?["trouble"]?.string != nil { throw Outcome.damaged }
+        if answer["syslog"]?["error"]?.string != nil { throw Outcome.damaged }
     }
 }
 

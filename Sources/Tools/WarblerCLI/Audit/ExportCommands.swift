@@ -7,16 +7,27 @@ struct AuditExport: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "export",
         abstract:
-            "Writes the whole record into a folder, to be verified and read without a server.",
+            """
+            Export the complete audit log to a directory, to read and verify it without a server.
+            """,
         discussion: """
-            Keep its file `checkpoint` where no administrator of the server can write: with it, any later \
-            export proves that all up to here is as it was.
+            The export contains a file named `checkpoint`, which is a signed hash of all entries. \
+            Store a copy where the server's administrators cannot change it. With that copy, \
+            `warbler audit verify` can prove that a later export still contains these entries \
+            unchanged.
             """
     )
 
-    @Argument(help: "A new or empty folder on this machine.") var folder: String
-    @Flag(help: "With what opens names and addresses. No erasure reaches such an export.")
-    var withNames = false
+    @Argument(
+        help: ArgumentHelp("A new or empty directory on this machine.", valueName: "directory")
+    ) var folder: String
+    @Flag(
+        help: """
+            Include the keys that decrypt user IDs, IP addresses and device IDs. This personal data \
+            stays readable in the export, even after a user is erased or the retention period ends.
+            """
+    )
+    var includeIdentities = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -24,15 +35,20 @@ struct AuditExport: ParsableCommand {
         let export = try withRecordFiles {
             defer { progress.end() }
             return try ExportFolder(writing: folder) { index, isFirst in
-                let arguments = RecordPage.arguments(index, isFirst, withNames: withNames)
+                let arguments = RecordPage.arguments(
+                    index,
+                    isFirst,
+                    includeIdentities: includeIdentities
+                )
                 return try RecordPage(try node.call("audit.export", arguments))
             } progress: { lines, all in
-                if lines < all { progress.show(["lines": .string("\(lines) of \(all)")]) }
+                if lines < all { progress.show(["entries": .string("\(lines) of \(all)")]) }
             }
         }
         node.show([
-            "lines": .integer(Int64(export.checkpoint.size)),
-            "checkpoint": .string(folder + "/checkpoint"), "key": .string(export.key.description),
+            "entries": .integer(Int64(export.checkpoint.size)),
+            "checkpoint": .string(folder + "/checkpoint"),
+            "verification_key": .string(export.key.description),
         ])
     }
 }
@@ -40,38 +56,53 @@ struct AuditExport: ParsableCommand {
 struct AuditVerify: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "verify",
-        abstract: "Holds an export against what was kept elsewhere. Asks no server.",
+        abstract: "Check an audit log export for tampering, without contacting a server.",
         discussion: """
-            Whoever has a server's keys can make a whole record anew. So an export proves something only \
-            against a checkpoint from before, and up to there. Exit status 2 where it is not as it was.
+            The command checks the export's hashes and signature. This alone does not rule out \
+            tampering, because an attacker with the server's keys can rewrite and sign the whole \
+            log. Pass --checkpoint or --witness to compare the export with evidence that you \
+            saved earlier. Entries that are newer than this evidence are reported as unverified.
+
+            The command exits with status 2 if it finds an inconsistency.
             """
     )
 
-    @Argument(help: "As `warbler audit export` wrote it.") var folder: String
-    @Option(help: ArgumentHelp("A checkpoint that somebody kept. Repeatable.", valueName: "file"))
+    @Argument(
+        help: ArgumentHelp("A directory created by `warbler audit export`.", valueName: "directory")
+    ) var folder: String
+    @Option(
+        help: ArgumentHelp(
+            "The `checkpoint` file of an earlier export. You can repeat this option.",
+            valueName: "file"
+        )
+    )
     var checkpoint: [String] = []
     @Option(
         help: ArgumentHelp(
-            "A witness, as `warbler login` names it: the first line that differs is named.",
-            valueName: "folder"
+            """
+            A witness directory, in which the CLI stores the hash of each audit entry after a \
+            remote login. `warbler login` prints its path. With a witness, the command identifies \
+            the first entry that differs.
+            """,
+            valueName: "directory"
         )
     )
     var witness: String?
-    @Flag(help: "Print the answer as JSON.") var json = false
+    @Flag(help: "Print the result as JSON.") var json = false
 
     func run() throws {
         let verdict = try withRecordFiles(verify)
         let unproven: String? =
             verdict.proven >= verdict.lines
             ? nil
-            : "lines \(verdict.proven + 1) to \(verdict.lines): "
+            : "entries \(verdict.proven + 1) to \(verdict.lines): "
                 + (checkpoint.isEmpty && witness == nil
-                    ? "nobody can prove them without a --checkpoint or a --witness from before"
-                    : "nobody can prove what came after the last checkpoint that was kept and fits")
+                    ? "pass an earlier --checkpoint or a --witness to verify them"
+                    : "no matching checkpoint covers them")
         let answer: AdminValue = [
-            "lines": .integer(Int64(verdict.lines)),
-            "proven_up_to": .integer(Int64(verdict.proven)),
-            "unproven": unproven.map { .string($0) } ?? .null,
+            "entries": .integer(Int64(verdict.lines)),
+            "last_verified_entry": .integer(Int64(verdict.proven)),
+            "unverified": unproven.map { .string($0) } ?? .null,
             "problems": .array(verdict.problems.map { .string($0) }),
         ]
         Terminal.show(json ? answer.json(indented: true) : Report.text(answer))
@@ -81,24 +112,41 @@ struct AuditVerify: ParsableCommand {
     private func verify() throws -> ExportCheck.Verdict {
         let kept = try checkpoint.map { file in
             guard let found = try Checkpoint(file: file) else {
-                throw AdminFailure.badArgument("there is no checkpoint in \(file)")
+                throw AdminFailure.badArgument(
+                    """
+                    \(file) is missing or is not a checkpoint. Pass the `checkpoint` file of an \
+                    earlier export.
+                    """
+                )
             }
             return found
         }
         let witness = witness.map { Witness(in: $0) }
         if let witness, try witness.checkpoint() == nil {
-            throw AdminFailure.badArgument("there is no witness in \(witness.folder)")
+            throw AdminFailure.badArgument(
+                """
+                \(witness.folder) is not a witness directory. Pass the path that `warbler login` \
+                printed.
+                """
+            )
         }
         let progress = ProgressLine(isShown: !json)
         defer { progress.end() }
         return try ExportFolder(folder).verify(against: kept, witness: witness) { lines in
-            if lines.isMultiple(of: 1 << 19) { progress.show(["lines": .integer(Int64(lines))]) }
+            if lines.isMultiple(of: 1 << 19) { progress.show(["entries": .integer(Int64(lines))]) }
         }
     }
 }
 
 extension RecordPage {
-    static func arguments(_ index: UInt64, _ isFirst: Bool, withNames: Bool = false) -> AdminValue {
-        ["from": .integer(Int64(index)), "sign": .bool(isFirst), "names": .bool(withNames)]
+    static func arguments(
+        _ index: UInt64,
+        _ isFirst: Bool,
+        includeIdentities: Bool = false
+    ) -> AdminValue {
+        [
+            "from": .integer(Int64(index)), "sign": .bool(isFirst),
+            "identities": .bool(includeIdentities),
+        ]
     }
 }

@@ -15,14 +15,19 @@ extension RemoteLogin {
             }
         } catch let failure as AdminFailure {
             Terminal.complain(
-                "WARNING: \(failure.message). The witness is \(witness.folder) (warbler explain \(failure.code))"
+                """
+                WARNING: \(failure.message) The witness directory is \(witness.folder). For \
+                details, run `warbler explain \(failure.code)`.
+                """
             )
         } catch let problem as RemoteServer.Problem {
             // A server with something to hide would refuse just this.
-            Terminal.complain("the record could not be witnessed:")
+            Terminal.complain("Cannot check the server's audit log against the local witness:")
             _ = server.outcome(of: problem)
         } catch {
-            Terminal.complain("the record could not be witnessed: \(error)")
+            Terminal.complain(
+                "Cannot check the server's audit log against the local witness: \(error)"
+            )
         }
     }
 }

@@ -4,10 +4,14 @@ import ArgumentParser
 struct ApprovalCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "approval",
-        abstract: "Erasures that wait for a second person.",
+        abstract: "Review erasure requests that need two-person approval.",
         discussion: """
-            From a desk, `user deactivate --erase` and `keys shred-room` only ask. Somebody else who may do the same \
-            approves; where there is nobody, who asked does, after a day. What nobody approves is forgotten after a week.
+            After `warbler login`, the commands `warbler user deactivate --erase` and `warbler \
+            keys shred-room` only create a request. Another user with the same permission must \
+            approve it. If there is no eligible approver, the requester can approve the request \
+            after 24 hours. A request expires after seven days.
+
+            Commands on a node's local admin socket need no approval.
             """,
         subcommands: [
             ApprovalList.self, ApprovalShow.self, ApprovalApprove.self, ApprovalCancel.self,
@@ -18,7 +22,7 @@ struct ApprovalCommands: ParsableCommand {
 struct ApprovalList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Lists what waits."
+        abstract: "List the pending erasure requests."
     )
 
     @OptionGroup var node: NodeOptions
@@ -32,10 +36,10 @@ struct ApprovalList: ParsableCommand {
 struct ApprovalShow: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "show",
-        abstract: "Shows what would be erased, who asked, and who may approve."
+        abstract: "Show the target, the requester and the eligible approvers of a request."
     )
 
-    @Argument(help: "As `list` shows it.") var id: String
+    @Argument(help: "The request ID, as shown by `warbler approval list`.") var id: String
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call("approval.show", ["id": .string(id)])) }
@@ -44,17 +48,19 @@ struct ApprovalShow: ParsableCommand {
 struct ApprovalApprove: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "approve",
-        abstract: "Approves, and erases at once and for good."
+        abstract: "Approve a request and erase its user or room immediately and permanently."
     )
 
-    @Argument(help: "As `list` shows it.") var id: String
-    @Argument(help: "The user ID or room ID that you mean to erase: anything else is refused.")
-    var erases: String
+    @Argument(help: "The request ID, as shown by `warbler approval list`.") var id: String
+    @Argument(
+        help: "The full user ID or room ID to erase. As a safety check, it must match the request."
+    )
+    var target: String
     @OptionGroup var node: NodeOptions
 
     func run() throws {
         node.show(
-            try node.call("approval.approve", ["id": .string(id), "erases": .string(erases)])
+            try node.call("approval.approve", ["id": .string(id), "target": .string(target)])
         )
     }
 }
@@ -62,10 +68,14 @@ struct ApprovalApprove: ParsableCommand {
 struct ApprovalCancel: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cancel",
-        abstract: "Takes it back. Anybody may who could have asked for it."
+        abstract: "Cancel a pending erasure request.",
+        discussion: """
+            The requester, or any user who has permission to request the same erasure, can cancel \
+            it.
+            """
     )
 
-    @Argument(help: "As `list` shows it.") var id: String
+    @Argument(help: "The request ID, as shown by `warbler approval list`.") var id: String
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call("approval.cancel", ["id": .string(id)])) }

@@ -6,17 +6,22 @@ import Encryption
 struct BackupCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup",
-        abstract: "Ships everything to another place within seconds, sealed for a recovery key.",
+        abstract: "Manage continuous encrypted backups for point-in-time recovery.",
         discussion: """
-            A target is a folder that every node reaches (another disk, or another machine's, mounted), or a remote \
-            of rclone: NAME:PATH, for S3, SFTP and many others, as `rclone config` made it. Any moment since the \
-            server began can be restored from it, on an empty machine:
+            The cluster copies new data to each backup target within seconds. A target is either \
+            a directory that is mounted at the same path on every node, or an rclone remote (S3, \
+            SFTP and others). Write a remote as NAME:PATH, and create it first with `rclone \
+            config`.
 
-            Deploy/run --restore RECOVERY-FILE [--to "2026-12-24 17:30"]
+            Backups are encrypted. A restore requires the recovery key, which is stored in the \
+            recovery file and not in the cluster. To restore the latest data, or the data as of \
+            an earlier time (UTC), run this command on a machine with an empty data directory:
+
+              Deploy/run --restore RECOVERY-FILE [--to "2026-12-24 17:30"]
             """,
         subcommands: [
             BackupStart.self, BackupStatus.self, BackupVerify.self, BackupDrillCommand.self,
-            BackupPage.self, BackupStop.self,
+            BackupReport.self, BackupStop.self,
         ]
     )
 }
@@ -24,11 +29,21 @@ struct BackupCommands: ParsableCommand {
 struct BackupStart: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "start",
-        abstract: "Begins; said again, it shows how the backups are.",
-        discussion: "Where the recovery file is not there yet, it is made: keep it."
+        abstract: "Start continuous backup to a target.",
+        discussion: """
+            If the recovery file does not exist, this command creates it with a new recovery key. \
+            Store the file safely, because a restore is impossible without the key. The command \
+            also writes the location of the target to the recovery file, including the \
+            credentials of an rclone remote.
+
+            The backup runs in the background and continues after a restart. If the target is \
+            already in use, the command updates its rclone credentials and prints the backup \
+            status.
+            """
     )
 
-    @Argument(help: "The folder, or NAME:PATH of rclone.") var target: String
+    @Argument(help: "The backup target: a directory, or an rclone remote as NAME:PATH.")
+    var target: String
     @OptionGroup var recovery: RecoveryOption
     @OptionGroup var node: NodeOptions
 
@@ -37,7 +52,9 @@ struct BackupStart: ParsableCommand {
         let section = remote.flatMap { Rclone.section(of: $0.name) }
         if let remote, section == nil {
             throw Outcome.fail(
-                "rclone knows no remote \(remote.name): make it with `rclone config`, as the user who runs this",
+                "The rclone remote \(remote.name) is not configured for the current "
+                    + "user, or rclone is not installed. Create the remote with `rclone "
+                    + "config`.",
                 Outcome.refused
             )
         }
@@ -65,7 +82,20 @@ struct BackupStatus: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
         abstract:
-            "Shows until when everything can be restored. Exit status 0 if all is well, else 2."
+            "Show the health, restorable period and last restore drill of each target.",
+        discussion: """
+            You can restore to any time between `history starts at` and `restorable until`. The lag \
+            is the age of the oldest change that the target has not received. Pending entries \
+            (log entries) and pending files (uploaded files) are waiting to be copied to the \
+            target. Lost files are uploaded files of which no node has an intact copy.
+
+            A target is healthy if its first backup is complete, it is less than 30 seconds \
+            behind, and it has no error. A failed or overdue restore drill counts as an error. A \
+            drill is `partial` if there was not enough disk space to test every partition.
+
+            Exits with status 0 if all targets are healthy. Exits with status 2 if a target is \
+            unhealthy or no target is configured.
+            """
     )
 
     @OptionGroup var node: NodeOptions
@@ -75,7 +105,7 @@ struct BackupStatus: ParsableCommand {
         node.show(answer)
         guard answer["healthy"]?.bool != true else { return }
         if answer["targets"]?.array?.isEmpty == true {
-            Terminal.note("Nothing is backed up: warbler backup start TARGET\n")
+            Terminal.note("No backup is configured. Run `warbler backup start TARGET`.\n")
         }
         throw Outcome.damaged
     }
@@ -84,19 +114,34 @@ struct BackupStatus: ParsableCommand {
 struct BackupVerify: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "verify",
-        abstract: "Reads all that was shipped, as a restore would. No node is needed.",
+        abstract: "Verify the integrity of a backup without restoring it.",
         discussion:
-            "Exit status 0 if all is there and whole, 2 if not: the message names the object."
+            """
+            The command reads and decrypts all keys and log entries in the backup and checks \
+            their signatures. It does not read uploaded files; `warbler backup drill` checks \
+            those. A running node is not required.
+
+            Exits with status 0 if the backup is intact. Exits with status 2 if the backup is \
+            unreadable, incomplete or corrupt; the error message identifies the affected \
+            object.
+            """
     )
 
-    @Argument(help: "The folder, if not the one that the recovery file names.") var target: String?
+    @Argument(
+        help: "The backup target to verify. Defaults to the first target in the recovery file."
+    )
+    var target: String?
     @OptionGroup var recovery: RecoveryOption
-    @Flag(help: "Print the answer as JSON.") var json = false
+    @Flag(help: "Print the result as JSON.") var json = false
 
     func run() throws {
         let key = try recovery.readKnown()
         guard let place = target ?? key.targets.first else {
-            throw Outcome.fail("say which folder: the recovery file names none", Outcome.usage)
+            throw Outcome.fail(
+                "The recovery file lists no backup target. Specify the target as an "
+                    + "argument.",
+                Outcome.usage
+            )
         }
         try checkBackup(at: place, json: json) {
             var reader = try BackupReader(key.open(place), with: key.opener)
@@ -108,10 +153,12 @@ struct BackupVerify: ParsableCommand {
 struct BackupStop: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "stop",
-        abstract: "Ships nothing more to a target. What is there stays."
+        abstract: "Stop continuous backup to a target.",
+        discussion: "The existing backup is not deleted and can still be restored."
     )
 
-    @Argument(help: "The folder.") var target: String
+    @Argument(help: "The backup target, as shown by `warbler backup status`.")
+    var target: String
     @OptionGroup var node: NodeOptions
 
     func run() throws {

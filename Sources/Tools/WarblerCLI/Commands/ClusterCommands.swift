@@ -4,10 +4,15 @@ import ArgumentParser
 struct ClusterCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster",
-        abstract: "Shows the nodes of a cluster, and lets them come and go.",
+        abstract: "List, add, drain and remove cluster nodes.",
         discussion: """
-            Every node holds everything; one, three or five of them vote, so of three nodes any one may \
-            fail. Stopping a node changes nothing: only `remove` does.
+            Every node stores a complete copy of the data. The data is divided into partitions, \
+            and each partition is replicated with the Raft consensus protocol. One node is the \
+            partition's leader, and one, three or five nodes are its voters. A write needs a \
+            quorum, which is a majority of the voters. A cluster of three nodes therefore \
+            tolerates the failure of one node, and failover is automatic.
+
+            A stopped node remains a member of the cluster until you run `warbler cluster remove`.
             """,
         subcommands: [
             ClusterStatus.self, ClusterAdd.self, ClusterDrain.self, ClusterUndrain.self,
@@ -20,7 +25,19 @@ struct ClusterCommands: ParsableCommand {
 struct ClusterStatus: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
-        abstract: "Shows all nodes as this one sees them, also without a quorum."
+        abstract: "Show the quorum and the state of each node.",
+        discussion: """
+            The command reports the cluster as the contacted node sees it, and also works without \
+            a quorum.
+
+            "Failure tolerance" is the number of additional nodes that can fail before a partition \
+            loses its quorum. "Audit log" shows whether the nodes' copies of the audit log are \
+            identical. "Config differences" lists settings whose values differ between nodes.
+
+            For each node, the table shows the number of partitions in which it is a voter and the \
+            leader, and the number of committed log entries and uploaded media files that it has \
+            not received yet.
+            """
     )
 
     @OptionGroup var node: NodeOptions
@@ -31,17 +48,22 @@ struct ClusterStatus: ParsableCommand {
 struct ClusterAdd: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "add",
-        abstract: "Prints the line that lets one more machine join.",
+        abstract: "Create a join token for a new node.",
         discussion: """
-            The first time, this node begins to listen for others, on port 8449 unless that is taken. Let \
-            the other machines reach it.
+            The command prints the command to run on the new machine. The token can be used once \
+            and expires after 24 hours. Keep it secret, because a node that joins receives all \
+            data and encryption keys.
+
+            When you add the first node, this node starts to listen for cluster traffic, on port \
+            8449 if that port is free. Allow the other nodes to reach the port.
             """
     )
 
-    @Argument(help: "What the new node is to be called.") var name: String
+    @Argument(help: "The name of the new node.") var name: String
     @Option(
         help: ArgumentHelp(
-            "Where other nodes reach this one, if it has several addresses.",
+            "The address at which other nodes can reach this existing node. Required the first "
+                + "time if this machine has several IP addresses or only a loopback address.",
             valueName: "host[:port]"
         )
     )
@@ -53,14 +75,15 @@ struct ClusterAdd: ParsableCommand {
         if let address { arguments.append(.init("address", .string(address))) }
         let answer = try node.call("cluster.add", .object(arguments))
         guard !node.json, let token = answer["token"]?.string else { return node.show(answer) }
+        let expiry = Report.time(milliseconds: answer["expires_at"]?.integer ?? 0)
         Terminal.show(
             """
-            On the new machine, from a checkout of the same version:
+            Run this command on the new machine, in a checkout of the same Warbler version:
 
                 Deploy/run --join \(token)
 
-            The line lets one machine in, until \(answer["expires"]?.string ?? "tomorrow"). Whoever has it \
-            can read all that is stored: treat it as a password.
+            The join token can be used once and expires at \(expiry).
+            Keep it secret: it gives access to all data in the cluster.
             """
         )
     }
@@ -69,10 +92,18 @@ struct ClusterAdd: ParsableCommand {
 struct ClusterDrain: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "drain",
-        abstract: "Has the other nodes take over what a node leads and votes on."
+        abstract: "Move leadership and votes away from a node before maintenance or removal.",
+        discussion: """
+            The node keeps running and stays in the cluster. In a cluster of three or fewer nodes \
+            it gives up leadership but can remain a voter, because no other node can replace it.
+
+            The command waits for up to 60 seconds, until the other nodes have taken over and have \
+            copies of the uploaded media. A drain that takes longer continues in the background. \
+            To reverse it, run `warbler cluster undrain`.
+            """
     )
 
-    @Argument(help: "Its name, or its number.") var name: String
+    @Argument(help: "The name or numeric ID of the node.") var name: String
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call("cluster.drain", ["name": .string(name)])) }
@@ -81,10 +112,10 @@ struct ClusterDrain: ParsableCommand {
 struct ClusterUndrain: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "undrain",
-        abstract: "Takes a drain back."
+        abstract: "Allow a drained node to be a voter and a leader again."
     )
 
-    @Argument(help: "Its name, or its number.") var name: String
+    @Argument(help: "The name or numeric ID of the node.") var name: String
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call("cluster.undrain", ["name": .string(name)])) }
@@ -92,31 +123,43 @@ struct ClusterUndrain: ParsableCommand {
 
 struct ClusterTransfer: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "transfer",
-        abstract: "Has a node lead all that it votes on.",
-        discussion:
-            "Leaders stay where they are when a node comes back. Nobody waits longer for it."
+        commandName: "transfer-leadership",
+        abstract: "Make a node the leader of every partition in which it is a voter.",
+        discussion: """
+            Leadership does not return automatically to a node that was down. Use this command to \
+            move it back, or to move it to the node that is nearest to your users. The command \
+            waits for up to 20 seconds and then prints how many partitions the node leads.
+            """
     )
 
-    @Argument(help: "Its name, or its number.") var name: String
+    @Argument(help: "The name or numeric ID of the node.") var name: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("cluster.transfer", ["name": .string(name)])) }
+    func run() throws {
+        node.show(try node.call("cluster.transfer-leadership", ["name": .string(name)]))
+    }
 }
 
 struct ClusterRemove: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "remove",
-        abstract: "Takes a node out of the cluster, for good.",
+        abstract: "Remove a node from the cluster permanently.",
         discussion: """
-            It destroys its keys and ends. The machine can join again as a new node, with an empty data \
-            folder.
+            The removed node destroys its encryption keys, which makes its copy of the data \
+            unreadable, and then exits. If the node is running, leave it running until it exits. \
+            Its machine can join again as a new node with an empty data directory.
+
+            The command is refused if a partition would lose its quorum, or if the remaining nodes \
+            do not have enough copies of the uploaded media yet.
             """
     )
 
-    @Argument(help: "Its name, or its number.") var name: String
-    @Flag(help: "Do not ask.") var yes = false
-    @Flag(help: "Do not wait for uploaded files: those that only this node has are lost.")
+    @Argument(help: "The name or numeric ID of the node.") var name: String
+    @Flag(help: "Do not ask for confirmation.") var yes = false
+    @Flag(
+        help:
+            "Remove the node even if it has the only copy of some media files. Those files are lost."
+    )
     var force = false
     @OptionGroup var node: NodeOptions
 
@@ -126,12 +169,12 @@ struct ClusterRemove: ParsableCommand {
             func text(_ key: String) -> String { found[key].map { Report.text($0) } ?? "?" }
             Terminal.note(
                 """
-                Remove \(text("name")) (node \(text("number")), \(text("state")), at \(text("address"))) and destroy \
-                its keys, for good? [yes/no]\u{20}
+                Permanently remove node \(text("name")) (ID \(text("id")), \(text("state")), address \
+                \(text("address"))) and destroy its encryption keys? [yes/no]\u{20}
                 """
             )
             guard readLine() == "yes" else {
-                throw Outcome.fail("nothing was done", Outcome.refused)
+                throw Outcome.fail("Cancelled. The node was not removed.", Outcome.refused)
             }
         }
         node.show(
@@ -143,21 +186,23 @@ struct ClusterRemove: ParsableCommand {
 struct ClusterAddress: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "address",
-        abstract: "Says where nodes are reached now, after their machines got other addresses.",
+        abstract: "Update the cluster address of a node after its IP address or host name changes.",
         discussion: """
-            Say it on the machine that has another address, also while its node waits for the others:
+            This command works without a quorum. If the address of one machine has changed, run \
+            the command on that machine:
 
-                warbler cluster address 10.0.0.7
+              warbler cluster address 10.0.0.7
 
-            Where all of them have, nobody finds anybody. Then say the same line on each:
+            If all addresses have changed, the nodes cannot find each other. In that case, run the \
+            same command on every machine, with the name and new address of each node:
 
-                warbler cluster address a=10.0.0.7 b=10.0.0.8 c=10.0.0.9
+              warbler cluster address a=10.0.0.7 b=10.0.0.8 c=10.0.0.9
             """
     )
 
     @Argument(
         help: ArgumentHelp(
-            "Of this node, or of the one that is named.",
+            "The new address of the named node, or of this node if the name is omitted.",
             valueName: "[name=]host[:port]"
         )
     )
@@ -173,11 +218,16 @@ struct ClusterAddress: ParsableCommand {
 struct ClusterCanStop: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "can-stop",
-        abstract:
-            "Says whether the cluster goes on without a node: exit status 0 for yes, 1 for no."
+        abstract: "Check whether a node can be stopped without making the cluster unavailable.",
+        discussion: """
+            The command exits with status 0 if every partition would keep its quorum and all \
+            uploaded media would remain available. Otherwise it exits with status 1. It does not \
+            stop the node. Run it before each step of a rolling restart or upgrade.
+            """
     )
 
-    @Argument(help: "Its name, or its number; this node unless given.") var name: String?
+    @Argument(help: "The name or numeric ID of the node. The default is the contacted node.")
+    var name: String?
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -189,17 +239,23 @@ struct ClusterCanStop: ParsableCommand {
 struct ClusterRecover: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "recover",
-        abstract:
-            "Goes on with what is left on this node, when most of the others are lost for good.",
+        abstract: "Recover from quorum loss after a majority of the nodes is permanently lost.",
         discussion: """
-            Without --yes, it only says what there is, and what may be missing. Start every node that can still be \
-            started first: with most of them, nothing is lost. If a backup is newer than what is here, restore that.
+            Recovery turns this node into a single-node cluster with the surviving data. Recent \
+            writes can be lost, even if they were acknowledged. First start every node that still \
+            works: if a majority returns, no recovery is needed and no data is lost. If you have a \
+            backup that is newer than the surviving data, restore the backup instead.
 
-            Afterwards this node is a cluster of one, and others join it anew. What was here before is kept for a week.
+            Without --yes, the command changes nothing. It reports the time up to which the data \
+            is complete and the number of log entries that may be missing.
+
+            With --yes, the node recovers and restarts. It keeps its previous data for one week. \
+            The other nodes cannot return with their old data; add them as new nodes with `warbler \
+            cluster add`.
             """
     )
 
-    @Flag(help: "Do it: the other nodes stay out for good.") var yes = false
+    @Flag(help: "Perform the recovery and permanently exclude the other nodes.") var yes = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -213,7 +269,11 @@ struct ClusterRecover: ParsableCommand {
 struct ClusterTokens: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "token",
-        abstract: "Shows the lines that nobody has used yet, and revokes them.",
+        abstract: "List and revoke join tokens.",
+        discussion: """
+            A join token allows one new node to join the cluster. `warbler cluster add` creates \
+            one.
+            """,
         subcommands: [ClusterTokenList.self, ClusterTokenRevoke.self]
     )
 }
@@ -221,7 +281,11 @@ struct ClusterTokens: ParsableCommand {
 struct ClusterTokenList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Lists the nodes that somebody may still add."
+        abstract: "List the join tokens that are unused and have not expired.",
+        discussion: """
+            The output shows the node name and the expiry time of each token, but not the token \
+            itself.
+            """
     )
 
     @OptionGroup var node: NodeOptions
@@ -235,10 +299,10 @@ struct ClusterTokenList: ParsableCommand {
 struct ClusterTokenRevoke: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "revoke",
-        abstract: "Makes the line for a node worthless."
+        abstract: "Revoke an unused join token."
     )
 
-    @Argument(help: "The name it was made for.") var name: String
+    @Argument(help: "The node name that was passed to `warbler cluster add`.") var name: String
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call("cluster.token.revoke", ["name": .string(name)])) }

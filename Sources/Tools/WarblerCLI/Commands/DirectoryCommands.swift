@@ -4,10 +4,12 @@ import ArgumentParser
 struct DirectoryCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ldap",
-        abstract: "Looks after people who log in by a directory.",
+        abstract: "Check and confirm the synchronisation of accounts with LDAP.",
         discussion: """
-            Who passes `ldap.filter` no more is locked within minutes, and unlocked when they pass again. Where \
-            very many are missing at once, nobody is locked before somebody confirms it.
+            The server periodically looks up each LDAP-linked account. It locks accounts that no \
+            longer match `ldap.filter` and unlocks them when they match again. If unusually many \
+            users are missing at once, the server suspects a configuration error and locks none \
+            of them until you run `warbler ldap confirm`.
             """,
         subcommands: [DirectoryCheck.self, DirectoryConfirm.self]
     )
@@ -16,7 +18,7 @@ struct DirectoryCommands: ParsableCommand {
 struct DirectoryCheck: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
-        abstract: "Asks the directory now, and names those who are missing; changes nothing."
+        abstract: "Query LDAP now and list the users who are missing from it, without locking them."
     )
 
     @OptionGroup var node: NodeOptions
@@ -27,18 +29,18 @@ struct DirectoryCheck: ParsableCommand {
 struct DirectoryConfirm: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "confirm",
-        abstract: "Locks everybody who is missing in the directory, however many they are."
+        abstract: "Lock all accounts that are missing from LDAP, regardless of their number."
     )
 
-    @Flag(help: "Do not ask.") var yes = false
+    @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
         if !yes {
             let missing = try node.call("ldap.check")["missing"]?.array?.count ?? 0
-            Terminal.note("Lock \(missing) people? [yes/no] ")
+            Terminal.note("Lock \(missing) accounts that are missing from LDAP? [yes/no] ")
             guard readLine() == "yes" else {
-                throw Outcome.fail("nothing was done", Outcome.refused)
+                throw Outcome.fail("Cancelled. No changes were made.", Outcome.refused)
             }
         }
         node.show(try node.call("ldap.confirm"))

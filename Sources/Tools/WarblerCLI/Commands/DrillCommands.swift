@@ -8,24 +8,45 @@ import Threads
 struct BackupDrillCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "drill",
-        abstract: "Restores a backup for practice. The server does so every week by itself.",
+        abstract: "Run a restore drill to test that a backup can be restored.",
         discussion: """
-            All that the server holds is made once more from the backup alone, in a folder that goes with it, and \
-            compared. With --recovery-file, a whole server is restored and started as on the worst day, and ended \
-            again: that tries your key, too, which the server does not have.
+            Without --recovery-file, the node replays the backup into a temporary state store and \
+            compares the result with the live data. It also decrypts a sample of messages and \
+            checks the uploaded files in the backup. The cluster runs this drill automatically \
+            every week.
+
+            With --recovery-file, this command performs a full restore on the local machine, \
+            starts a temporary server from the restored data and decrypts a sample of messages. \
+            It then stops that server and deletes the restored data. Only this kind of drill \
+            tests the recovery key, because the cluster does not store the key.
+
+            A drill does not change user data. The result appears in `warbler backup status` and \
+            `warbler backup report`. The command exits with a non-zero status if the drill fails.
             """
     )
 
-    @Argument(help: "The target, if there are several.") var target: String?
+    @Argument(
+        help: ArgumentHelp(
+            "The backup target to test. Defaults to the first configured target. With "
+                + "--recovery-file, defaults to the target in that file that has the newest data."
+        )
+    )
+    var target: String?
 
-    @Option(help: ArgumentHelp("Try this recovery key, too.", valueName: "file"))
+    @Option(
+        help: ArgumentHelp(
+            "Perform a full restore with the recovery key in this file.",
+            valueName: "file"
+        )
+    )
     var recoveryFile: String?
 
     @Option(
-        name: .customLong("in"),
+        name: .customLong("work-dir"),
         help: ArgumentHelp(
-            "With --recovery-file: a folder with room for everything.",
-            valueName: "folder"
+            "With --recovery-file: the directory in which to create the temporary "
+                + "server. It needs enough free space for a full copy of the data.",
+            valueName: "directory"
         )
     )
     var parent = "/var/tmp"
@@ -57,15 +78,18 @@ struct BackupDrillCommand: ParsableCommand {
             note += done.noted
         } catch {
             guard !DrillServer.wasInterrupted else {
-                throw Outcome.fail("the drill was interrupted", Outcome.interrupted)
+                throw Outcome.fail(
+                    "The restore drill was interrupted. No result was recorded.",
+                    Outcome.interrupted
+                )
             }
             let trouble = Self.message(error)
             // The alarm is for everybody.
             _ = try? node.call(
                 "backup.note-drill",
-                .object(named + note + [.init("trouble", .string(trouble))])
+                .object(named + note + [.init("error", .string(trouble))])
             )
-            throw Outcome.fail(trouble, Outcome.damaged)
+            throw Outcome.fail("The restore drill failed: \(trouble)", Outcome.damaged)
         }
         // What was tried is worth knowing even where the server does not run.
         _ = try node.call("backup.note-drill", .object(named + note))
@@ -80,40 +104,53 @@ struct BackupDrillCommand: ParsableCommand {
         with recoveryFile: String
     ) throws -> (shown: [AdminValue.Member], noted: [AdminValue.Member]) {
         let began = wallMilliseconds()
-        Terminal.note("Restoring into a folder of \(parent)\n")
+        Terminal.note("Restoring the backup into a temporary directory in \(parent)\n")
         let restored = try server.restore(with: recoveryFile, from: place)
-        Terminal.note("Starting a server from it\n")
-        let opened = try server.ask("messages.sample")["opened"] ?? 0
+        Terminal.note("Starting a temporary server from the restored data\n")
+        let opened = try server.ask("messages.sample")["messages_decrypted"] ?? 0
         let taken = wallMilliseconds() - began
-        let moment = restored["moment"]?.string.flatMap { milliseconds(utc: $0) } ?? 0
         let both: [AdminValue.Member] = [
-            .init("records", restored["records"] ?? 0), .init("messages_opened", opened),
+            .init("entries", restored["entries"] ?? 0), .init("messages_decrypted", opened),
         ]
         let shown: [AdminValue.Member] = [
             .init("server_name", restored["server_name"] ?? .null),
-            .init("target", restored["from"] ?? .null),
-            .init("restored_until", restored["moment"] ?? .null),
-            .init("seconds", .integer(Int64((taken + 999) / 1_000))),
+            .init("target", restored["source"] ?? .null),
+            .init("restored_until", restored["timestamp"] ?? .null),
+            .init("duration_seconds", .integer(Int64((taken + 999) / 1_000))),
         ]
         let noted: [AdminValue.Member] = [
-            .init("place", restored["from"] ?? .null),
-            .init("milliseconds", .integer(Int64(taken))),
-            .init("moment", .integer(Int64(moment))),
+            .init("source", restored["source"] ?? .null),
+            .init("duration_ms", .integer(Int64(taken))),
+            .init("timestamp", restored["timestamp"] ?? 0),
         ]
         return (shown + both, noted + both)
     }
 }
 
-struct BackupPage: ParsableCommand {
+struct BackupReport: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "page",
+        commandName: "report",
         abstract:
-            "Prints what came of the last drill, for people who do not know the server; signed."
+            "Print a signed report on the latest restore drill, or verify such a report.",
+        discussion: """
+            The report is plain text and is intended for auditors. It states whether the backup \
+            could be restored, what the drill tested, and when the recovery key was last tested.
+
+            With --check, the command verifies the signature of a saved report against the public \
+            key in the recovery file. This does not require a running node. The command exits \
+            with status 0 if the signature is valid, and with status 2 if it is not.
+            """
     )
 
-    @Argument(help: "The target, if there are several.") var target: String?
+    @Argument(
+        help: ArgumentHelp(
+            "The backup target, as shown by `warbler backup status`. Defaults to the first "
+                + "configured target."
+        )
+    )
+    var target: String?
 
-    @Option(help: ArgumentHelp("Say whether a page is genuine instead.", valueName: "page"))
+    @Option(help: ArgumentHelp("Verify the signature of this saved report.", valueName: "file"))
     var check: String?
 
     @OptionGroup var recovery: RecoveryOption
@@ -122,24 +159,34 @@ struct BackupPage: ParsableCommand {
     func run() throws {
         guard let check else {
             let named = target.map { [AdminValue.Member("target", .string($0))] } ?? []
-            let answer = try node.call("backup.page", .object(named))
-            guard !node.json, let page = answer["page"]?.string else { return node.show(answer) }
+            let answer = try node.call("backup.report", .object(named))
+            guard !node.json, let page = answer["report"]?.string else { return node.show(answer) }
             return Terminal.show(String(page.dropLast()))
         }
         guard let signer = try recovery.readKnown().signer else {
-            throw Outcome.fail("the recovery file does not say who signs", Outcome.refused)
+            throw Outcome.fail(
+                "The recovery file \(recovery.path) has no `signer` line, so the signature "
+                    + "cannot be verified. Use the complete recovery file.",
+                Outcome.refused
+            )
         }
         let bytes: [UInt8]?
         do { bytes = try readSmallFile(check) } catch {
             throw Outcome.fail("\(error)", Outcome.refused)
         }
-        guard let bytes else { throw Outcome.fail("there is no \(check)", Outcome.refused) }
+        guard let bytes else {
+            throw Outcome.fail("The report file \(check) does not exist.", Outcome.refused)
+        }
         guard SignedPage.isGenuine(String(decoding: bytes, as: UTF8.self), of: signer) else {
             throw Outcome.fail(
-                "\(check) is not as the server wrote it, or of another server",
+                "The signature of \(check) is invalid. The report was modified, or it "
+                    + "was signed by another server.",
                 Outcome.damaged
             )
         }
-        Terminal.show("genuine: the servers of the recovery file wrote this page, word for word")
+        Terminal.show(
+            "The signature is valid. The server that this recovery file belongs to signed "
+                + "the report, and the report has not been modified."
+        )
     }
 }

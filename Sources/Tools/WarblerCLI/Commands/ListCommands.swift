@@ -4,19 +4,30 @@ import KeyFiles
 
 /// Which list is meant.
 struct ListOptions: ParsableArguments {
-    @Option(help: "Only for accounts in this role. Without it: for everybody, also before a login.")
+    @Option(
+        help: """
+            Select the rules for accounts with this role. By default, select the rules for all \
+            requests, including those without a login.
+            """
+    )
     var role: String?
     @Option(
         help:
-            "Only at `client` (Matrix, pages), `admin` (warbler from afar) or `metrics`. Without it: at all."
+            """
+            Select the rules for one kind of traffic: client (Matrix API and web pages), admin \
+            (remote CLI) or metrics. By default, select the rules for all three.
+            """
     )
     var listener: String?
     @OptionGroup var node: NodeOptions
 
     static let rules = """
-        A request must pass every list that is about it, and what is denied stays so whatever is allowed. No list \
-        shuts out the local socket. A change that locks you out ends by itself after a minute, unless \
-        `warbler access confirm` comes from where it lets you in.
+        IP rules are grouped into scopes by --role and --listener. Each scope has an allowlist \
+        and a denylist. A request must pass every scope that applies to it, and a deny rule takes \
+        precedence over an allow rule. IP rules never apply to a node's local admin socket.
+
+        If a remote change would lock you out, it takes effect but is reverted after 60 seconds. \
+        To keep it, run `warbler access confirm` from an allowed address within that time.
         """
 
     func change(_ edit: String, _ networks: [String] = []) throws {
@@ -33,14 +44,20 @@ struct ListOptions: ParsableArguments {
 }
 
 struct NetworkArguments: ParsableArguments {
-    @Argument(help: "Such as 10.1.0.0/16, 2001:db8::/32 or one address.") var networks: [String] =
+    @Argument(
+        help: "IP addresses or CIDR networks, such as 192.0.2.7, 10.1.0.0/16 or 2001:db8::/32."
+    ) var networks: [String] =
         []
-    @Option(help: "A file with more, one a line; # begins a remark.") var file: String?
+    @Option(help: "Read additional networks from this file, one per line. A # starts a comment.")
+    var file: String?
 
     func all() throws -> [String] {
         guard let file else { return networks }
         guard let bytes = try? readSmallFile(file), bytes.count == fileSize(file) else {
-            throw Outcome.fail("\(file) cannot be read, or has more than 1 MiB", Outcome.usage)
+            throw Outcome.fail(
+                "Cannot read \(file). Check that it is readable and at most 1 MiB.",
+                Outcome.usage
+            )
         }
         let lines = String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline)
         let words = lines.flatMap { $0.prefix { $0 != "#" }.split(whereSeparator: \.isWhitespace) }
@@ -51,7 +68,8 @@ struct NetworkArguments: ParsableArguments {
 struct AccessAllow: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "allow",
-        abstract: "Lets requests come from these networks, and from none that is not allowed.",
+        abstract:
+            "Add networks to an IP allowlist, which rejects requests from all other networks.",
         discussion: ListOptions.rules
     )
 
@@ -64,7 +82,7 @@ struct AccessAllow: ParsableCommand {
 struct AccessDeny: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "deny",
-        abstract: "Refuses requests from these networks.",
+        abstract: "Add networks to an IP denylist, which rejects their requests.",
         discussion: ListOptions.rules
     )
 
@@ -77,8 +95,14 @@ struct AccessDeny: ParsableCommand {
 struct AccessRemove: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "remove",
-        abstract: "Takes networks off a list. Without its last allowed one, it lets nobody in.",
-        discussion: ListOptions.rules
+        abstract: "Remove networks from an IP allowlist or denylist.",
+        discussion: """
+            An allowlist that becomes empty rejects all requests in its scope. To remove the \
+            allowlist itself, use `warbler access clear`. A network that is on both lists is \
+            removed only from the denylist.
+
+            \(ListOptions.rules)
+            """
     )
 
     @OptionGroup var networks: NetworkArguments
@@ -90,7 +114,11 @@ struct AccessRemove: ParsableCommand {
 struct AccessClear: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "clear",
-        abstract: "Removes one list: it keeps nobody out any more."
+        abstract: "Delete the IP allowlist and denylist of one scope.",
+        discussion: """
+            The scope is selected by --role and --listener. The rules of other scopes are not \
+            changed, even if you omit both options.
+            """
     )
 
     @OptionGroup var list: ListOptions
@@ -101,7 +129,11 @@ struct AccessClear: ParsableCommand {
 struct AccessConfirm: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "confirm",
-        abstract: "Makes a change stay that locked its author out, from an address that it lets in."
+        abstract: "Keep an IP rule change that locked you out and would otherwise be reverted.",
+        discussion: """
+            Run this command within 60 seconds of the change, as an owner who is logged in with \
+            `warbler login` from an address that the new rules allow.
+            """
     )
 
     @OptionGroup var node: NodeOptions
@@ -111,12 +143,13 @@ struct AccessConfirm: ParsableCommand {
 
 struct AccessLists: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "lists",
-        abstract: "Shows from where who may come, and from where the server sees you.",
+        commandName: "list",
+        abstract:
+            "List the IP rules and, after a remote login, your IP address as the server sees it.",
         discussion: ListOptions.rules
     )
 
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("access.lists")) }
+    func run() throws { node.show(try node.call("access.list")) }
 }

@@ -7,11 +7,15 @@ import Observability
 struct ExplainCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "explain",
-        abstract: "Says what an error code means and what to do."
+        abstract: "Explain an error code and how to resolve the error.",
+        discussion: """
+            This command does not need a running node.
+            """
     )
 
-    @Argument(help: "A code such as E-KEY-010; without one, all are listed.") var code: String?
-    @Flag(help: "Print JSON.") var json = false
+    @Argument(help: "An error code, such as E-KEY-MISMATCH. Omit it to list all codes.") var code:
+        String?
+    @Flag(help: "Print the result as JSON.") var json = false
 
     func run() throws {
         guard let code else {
@@ -23,8 +27,9 @@ struct ExplainCommand: ParsableCommand {
         }
         guard let entry = ErrorCatalogue.entry(for: code) else {
             let near = nearestWord(to: code.uppercased(), among: ErrorCatalogue.all.map(\.code))
-            let hint = near.map { "; did you mean \($0)?" } ?? ""
-            throw Outcome.fail("there is no code \(code)\(hint)", Outcome.usage)
+            let hint =
+                near.map { "Did you mean \($0)?" } ?? "Run `warbler explain` to list all codes."
+            throw Outcome.fail("Unknown error code \(code). \(hint)", Outcome.usage)
         }
         Terminal.show(json ? document(entry).json(indented: true) : page(entry))
     }
@@ -61,7 +66,10 @@ struct ExplainCommand: ParsableCommand {
 struct ConfigCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "config",
-        abstract: "Checks and prints configuration files.",
+        abstract: "Validate, print and edit configuration files.",
+        discussion: """
+            These commands work on local files and do not need a running node.
+            """,
         subcommands: [ConfigCheck.self, ConfigShow.self, ConfigDefault.self, ConfigSet.self]
     )
 }
@@ -69,12 +77,21 @@ struct ConfigCommands: ParsableCommand {
 struct ConfigCheck: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
-        abstract: "Lists everything that is wrong with a file.",
-        discussion:
-            "Where it names a directory (`ldap`), that is asked. Environment variables WARBLER_SECTION__KEY are looked at too. Exits 78."
+        abstract: "Validate a configuration file and list all errors.",
+        discussion: """
+            The check includes overrides from environment variables of the form \
+            WARBLER_SECTION__KEY. The command exits with status 78 if the configuration is \
+            invalid.
+
+            If LDAP is configured, the command also tests the connection to the LDAP server. It \
+            reports a failed test but still exits with status 0.
+            """
     )
 
-    @Argument(help: "The file; without one, the node's.") var file: String?
+    @Argument(
+        help:
+            "The configuration file. If omitted, the local node's file is used (see `warbler --help`)."
+    ) var file: String?
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -85,13 +102,13 @@ struct ConfigCheck: ParsableCommand {
             let answers = directory.map { ",\"ldap\":\($0 == Self.directoryAnswers)" } ?? ""
             Terminal.show("{\"ok\":true,\"oauth\":\(note == nil)\(answers)}")
         } else {
-            let first = "The configuration is right. Server name: \(configuration.server.name)"
+            let first = "The configuration is valid. Server name: \(configuration.server.name)"
             let lines = [first, note, configuration.mfaWarning, directory]
             Terminal.show(lines.compactMap { $0 }.joined(separator: "\n"))
         }
     }
 
-    private static let directoryAnswers = "The directory answers, and its people can log in."
+    private static let directoryAnswers = "The LDAP connection test passed."
 
     /// What is right may still not work: the daemon's program asks the directory as the node will.
     private func tryDirectory() throws -> String {
@@ -102,9 +119,10 @@ struct ConfigCheck: ParsableCommand {
             }
             return Self.directoryAnswers
         } catch .refused(let failure) {
-            return "Nobody can log in by the directory: \(failure.message)."
+            return
+                "The LDAP connection test failed, so LDAP users cannot log in: \(failure.message)"
         } catch {
-            return "The directory was not tried: \(error)"
+            return "Cannot run the LDAP connection test: \(error)"
         }
     }
 }
@@ -112,10 +130,18 @@ struct ConfigCheck: ParsableCommand {
 struct ConfigShow: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "show",
-        abstract: "Prints the values in effect: defaults, file and environment together."
+        abstract: "Print the effective configuration.",
+        discussion: """
+            The output combines the default values, the configuration file and the environment \
+            variables of this command. It is the configuration that a node would start with, which \
+            can differ from that of a running node.
+            """
     )
 
-    @Argument(help: "The file; without one, the node's.") var file: String?
+    @Argument(
+        help:
+            "The configuration file. If omitted, the local node's file is used (see `warbler --help`)."
+    ) var file: String?
     @OptionGroup var node: NodeOptions
 
     func run() throws { Terminal.show(try load(file, node).text(commented: false)) }
@@ -124,12 +150,16 @@ struct ConfigShow: ParsableCommand {
 struct ConfigDefault: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "default",
-        abstract: "Prints a commented file with every default."
+        abstract:
+            "Print a configuration file with default values and a description of each setting."
     )
 
     @Option(
         name: .customLong("set"),
-        help: ArgumentHelp("Change a value.", valueName: "key=value")
+        help: ArgumentHelp(
+            "Use this value instead of the default, for example server.name=example.org. Can be repeated.",
+            valueName: "key=value"
+        )
     )
     var changes: [String] = []
 
@@ -142,21 +172,30 @@ struct ConfigDefault: ParsableCommand {
 struct ConfigSet: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "set",
-        abstract: "Changes values in a file, keeping the others.",
+        abstract: "Change settings in a configuration file.",
         discussion: """
-            The file is written anew with the standard comments; what it was before stays \
-            beside it as FILE.before.
+            The command validates the new values and rewrites the file. Other settings keep their \
+            values, but your own comments are replaced by the standard comments. The previous file \
+            is kept as FILE.before. The command does not apply the changes to a running node.
             """
     )
 
-    @Argument(help: "The file.") var file: String
-    @Argument(help: ArgumentHelp("What to change.", valueName: "key=value"))
+    @Argument(help: "The configuration file to change.") var file: String
+    @Argument(
+        help: ArgumentHelp(
+            "A setting and its new value, for example keys.rotation_days=30.",
+            valueName: "key=value"
+        )
+    )
     var changes: [String]
 
     func run() throws {
         let configuration = try changed(file, changes)
         guard replaceFile(file, with: configuration.fileText) else {
-            throw Outcome.fail("\(file) cannot be written", Outcome.refused)
+            throw Outcome.fail(
+                "Cannot write \(file). Check the permissions of its directory and the free disk space.",
+                Outcome.refused
+            )
         }
     }
 }
@@ -166,7 +205,7 @@ private func changed(_ file: String?, _ changes: [String]) throws -> Configurati
     var overrides: [(key: String, value: String)] = []
     for change in changes {
         guard let equals = change.firstIndex(of: "=") else {
-            throw Outcome.fail("\(change) must be KEY=VALUE", Outcome.usage)
+            throw Outcome.fail("Invalid argument \(change). Use the form KEY=VALUE.", Outcome.usage)
         }
         overrides.append(
             (String(change[..<equals]), String(change[change.index(after: equals)...]))
@@ -175,7 +214,7 @@ private func changed(_ file: String?, _ changes: [String]) throws -> Configurati
     do throws(ConfigurationErrors) {
         return try Configuration.load(file: file, overrides: overrides)
     } catch {
-        throw Outcome.fail("the configuration has errors:\n\(error)", Outcome.configuration)
+        throw Outcome.fail("The configuration would be invalid:\n\(error)", Outcome.configuration)
     }
 }
 
@@ -196,7 +235,10 @@ private func replaceFile(_ path: String, with text: String) -> Bool {
 
 private func load(_ named: String?, _ node: NodeOptions) throws -> Configuration {
     guard let file = named ?? node.configurationFile else {
-        throw Outcome.fail("no configuration file is named", Outcome.usage)
+        throw Outcome.fail(
+            "Cannot find a configuration file. Pass its path as an argument.",
+            Outcome.usage
+        )
     }
     do throws(ConfigurationErrors) {
         return try Configuration.load(file: file, environment: environment())
@@ -204,8 +246,8 @@ private func load(_ named: String?, _ node: NodeOptions) throws -> Configuration
         if node.json {
             let rows = error.errors.map { item -> AdminValue in
                 [
-                    "place": .string(item.place), "message": .string(item.message),
-                    "nearest": item.nearest.map { .string($0) } ?? .null,
+                    "location": .string(item.place), "message": .string(item.message),
+                    "suggestion": item.nearest.map { .string($0) } ?? .null,
                 ]
             }
             Terminal.show(AdminValue.object([.init("errors", .array(rows))]).json(indented: true))

@@ -4,10 +4,11 @@ import ArgumentParser
 struct MediaCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "media",
-        abstract: "Looks after pictures and other files that users uploaded.",
+        abstract: "List, quarantine and delete files that users uploaded.",
         discussion: """
-            A file is named as clients name it: mxc://SERVER/ID. What people sent in encrypted rooms \
-            is encrypted by their clients, and its names are, too.
+            A file is identified by its Matrix content URI, mxc://SERVER/ID. In end-to-end \
+            encrypted rooms, clients encrypt the contents and names of files, so the server \
+            cannot read them.
             """,
         subcommands: [MediaList.self, MediaQuarantine.self, MediaRelease.self, MediaPurge.self]
     )
@@ -16,10 +17,10 @@ struct MediaCommands: ParsableCommand {
 struct MediaList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Lists files of a user, at most 1000."
+        abstract: "List up to 1000 files that a user uploaded."
     )
 
-    @Argument(help: "A user name or a whole user ID.") var user: String
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var user: String
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -31,10 +32,10 @@ struct MediaList: ParsableCommand {
 struct MediaQuarantine: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "quarantine",
-        abstract: "Has nobody get a file any more; it is kept."
+        abstract: "Block downloads of a file without deleting it."
     )
 
-    @Argument(help: "mxc://SERVER/ID") var uri: String
+    @Argument(help: "The content URI of the file: mxc://SERVER/ID.") var uri: String
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call("media.quarantine", ["uri": .string(uri)])) }
@@ -43,10 +44,10 @@ struct MediaQuarantine: ParsableCommand {
 struct MediaRelease: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "release",
-        abstract: "Gives a quarantined file back to everybody."
+        abstract: "Allow downloads of a quarantined file again."
     )
 
-    @Argument(help: "mxc://SERVER/ID") var uri: String
+    @Argument(help: "The content URI of the file: mxc://SERVER/ID.") var uri: String
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -58,16 +59,17 @@ struct MediaRelease: ParsableCommand {
 struct MediaPurge: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "purge",
-        abstract: "Removes a file, or all of a user's, from every node and every backup."
+        abstract: "Permanently delete one file, or all files of a user, from all nodes and backups."
     )
 
-    @Argument(help: "mxc://SERVER/ID") var uri: String?
-    @Option(help: "All files of this user instead.") var user: String?
+    @Argument(help: "The content URI of the file: mxc://SERVER/ID.") var uri: String?
+    @Option(help: "Delete all files that this user uploaded, instead of one file.") var user:
+        String?
     @OptionGroup var node: NodeOptions
 
     func validate() throws {
         guard (uri == nil) != (user == nil) else {
-            throw ValidationError("Name one file, or a user with --user.")
+            throw ValidationError("Specify either a content URI or --user, but not both.")
         }
     }
 

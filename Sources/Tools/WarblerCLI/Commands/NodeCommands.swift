@@ -1,26 +1,18 @@
 import AdminProtocol
 import ArgumentParser
 
-struct StatusCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "status",
-        abstract: "Show the node's status.",
-        discussion: """
-            The output includes readiness, connections, waiting syncs, the sizes of the log and the \
-            state, free disk space, key epochs, the effective security policy, and the last, \
-            committed and applied index of each partition. The command also works during startup.
-            """
-    )
-
-    @OptionGroup var node: NodeOptions
-
-    func run() throws { node.show(try node.call("status")) }
-}
-
 struct KeysCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "keys",
-        abstract: "Looks after the keys that encrypt everything.",
+        abstract: "Show, rotate and destroy the keys that encrypt data at rest.",
+        discussion: """
+            Warbler encrypts stored data twice. A data key, which is separate for each node, \
+            encrypts the database files. In addition, each room has a content key that encrypts \
+            its messages. Content keys are stored encrypted with the cluster's wrap key. Each \
+            version of the data key or the wrap key has a number, which is called its epoch.
+
+            These keys are unrelated to the end-to-end encryption keys of Matrix clients.
+            """,
         subcommands: [KeysStatus.self, KeysRotate.self, KeysShredRoom.self]
     )
 }
@@ -28,8 +20,13 @@ struct KeysCommands: ParsableCommand {
 struct KeysStatus: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
-        abstract: "Shows epochs, when each began, and the files that use it; never a key.",
-        discussion: "A new epoch begins by itself after `keys.rotation_days`."
+        abstract: "Show the epochs of the data key and the wrap key.",
+        discussion: """
+            The output shows when each epoch was created, how many files each data key encrypts, \
+            and when the next automatic rotation is due. "Erasure" is in progress while some node \
+            can still recover a destroyed content key from its disk; the output lists the IDs of \
+            those nodes. The command never prints a key.
+            """
     )
 
     @OptionGroup var node: NodeOptions
@@ -40,10 +37,11 @@ struct KeysStatus: ParsableCommand {
 struct KeysRotate: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rotate",
-        abstract: "Begins a new data-key epoch; the node goes on serving.",
+        abstract: "Rotate this node's data key without downtime.",
         discussion: """
-            What is written from then on lies under the new key; older files follow as the \
-            store rewrites them.
+            New database files are encrypted with the new key. Existing files keep their old key \
+            until the database rewrites them during compaction. Each node also rotates its data \
+            key automatically, at the interval set by `keys.rotation_days`.
             """
     )
 
@@ -55,18 +53,28 @@ struct KeysRotate: ParsableCommand {
 struct KeysShredRoom: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "shred-room",
-        abstract: "Destroys a room's key: its messages can then be read by nobody."
+        abstract: "Permanently erase a room's messages by destroying its content key.",
+        discussion: """
+            This operation, also called crypto-shredding, cannot be undone. The server can no \
+            longer decrypt the room's messages. Copies that clients have already downloaded are \
+            not affected.
+
+            The command waits for up to 60 seconds. The result "unrecoverable" means that the key \
+            cannot be recovered from any node's disk. The result "destroyed" means that the key is \
+            no longer in use, but the listed nodes still have to erase it from their disks. Follow \
+            their progress with `warbler keys status`.
+            """
     )
 
-    @Argument(help: "Room ID.") var room: String
-    @Flag(help: "Do not ask.") var yes = false
+    @Argument(help: "The ID of the room, which begins with an exclamation mark.") var room: String
+    @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
         if !yes {
-            Terminal.note("Destroy all messages of \(room) for good? [yes/no] ")
+            Terminal.note("Permanently erase all messages in \(room)? [yes/no] ")
             guard readLine() == "yes" else {
-                throw Outcome.fail("nothing was done", Outcome.refused)
+                throw Outcome.fail("Cancelled. The room was not erased.", Outcome.refused)
             }
         }
         node.show(try node.call("keys.shred-room", ["room_id": .string(room)]))
@@ -76,8 +84,17 @@ struct KeysShredRoom: ParsableCommand {
 struct LogCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "log",
-        abstract: "Checks and reads the message log.",
-        discussion: "All but `digest` also work while the node is stopped.",
+        abstract: "Verify and inspect the replicated log that stores all data.",
+        discussion: """
+            Warbler writes every change as an entry in a Raft log, and applies the entries to the \
+            state store, which is the database that serves reads. Each partition of the data has \
+            its own log. These commands do not read the diagnostic server log. To read the audit \
+            log, use `warbler audit`.
+
+            `verify` and `inspect` work on a running or a stopped node. `digest` requires a \
+            running node, and `accept-loss` requires a stopped node. To use a stopped node, select \
+            it by its configuration file.
+            """,
         subcommands: [LogVerify.self, LogInspect.self, LogDigest.self, LogAcceptLoss.self]
     )
 }
@@ -85,8 +102,12 @@ struct LogCommands: ParsableCommand {
 struct LogDigest: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "digest",
-        abstract: "Prints one hash of all rows but the record's.",
-        discussion: "It is the same on every node, and for as long as nothing happens."
+        abstract: "Print a hash of the state store, to compare nodes.",
+        discussion: """
+            Nodes that have applied the same log entries print the same hash, so compare them \
+            while there are no writes. The hash excludes the audit log and internal replication \
+            state. The node must be running and have a quorum.
+            """
     )
 
     @OptionGroup var node: NodeOptions
@@ -97,15 +118,22 @@ struct LogDigest: ParsableCommand {
 struct LogVerify: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "verify",
-        abstract: "Reads every record and names those that are damaged or missing.",
+        abstract: "Check every log entry and report corrupt or missing entries.",
         discussion: """
-            The end of each partition is held against the mark, as a start does. Exits 2 when \
-            something is damaged; the column WORD is what `log accept-loss` wants to hear.
+            The command verifies the content and the hash chain of each entry. It also compares \
+            the end of each log with the durability watermark, a separate file that records how \
+            much of the log was safely on disk. It changes nothing.
+
+            The command exits with status 2 if it finds a problem. Each problem has a loss ID, \
+            which `warbler log accept-loss` takes as confirmation.
             """
     )
 
     @Option(
-        help: ArgumentHelp("Only this partition: a number, `keys` or `audit`.", valueName: "name")
+        help: ArgumentHelp(
+            "Check only this partition: a partition number, `keys` or `audit`.",
+            valueName: "partition"
+        )
     )
     var partition: String?
     @OptionGroup var node: NodeOptions
@@ -115,19 +143,33 @@ struct LogVerify: ParsableCommand {
             partition.map { ["partition": .string($0)] } ?? .object([])
         let answer = try node.callOrRunOffline("log.verify", arguments)
         node.show(answer)
-        if let damaged = answer["damaged"]?.array, !damaged.isEmpty { throw Outcome.damaged }
+        if let damaged = answer["corrupt"]?.array, !damaged.isEmpty { throw Outcome.damaged }
     }
 }
 
 struct LogInspect: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "inspect",
-        abstract: "Lists records of a partition: headers and kinds of facts, never content."
+        abstract: "List the metadata of a partition's log entries.",
+        discussion: """
+            The output shows each entry's index, Raft term, kind, timestamp, size and chain hash, \
+            and the types of the changes ("facts") that it contains. It never shows message \
+            content. A blank entry is one whose body is no longer stored.
+            """
     )
 
-    @Argument(help: "Partition: a number, `keys` or `audit`.") var partition: String
-    @Option(help: ArgumentHelp("First index.", valueName: "index")) var from: Int64 = 1
-    @Option(help: ArgumentHelp("Most records to list.", valueName: "number"))
+    @Argument(
+        help:
+            "The partition: a partition number, `keys` or `audit`. `warbler status --partitions` lists them."
+    ) var partition: String
+    @Option(help: ArgumentHelp("The index of the first entry to list.", valueName: "index"))
+    var from: Int64 = 1
+    @Option(
+        help: ArgumentHelp(
+            "The maximum number of entries to list, up to 1000.",
+            valueName: "number"
+        )
+    )
     var count: Int64 = 20
     @OptionGroup var node: NodeOptions
 
@@ -139,51 +181,58 @@ struct LogInspect: ParsableCommand {
                 "count": .integer(count),
             ]
         )
-        node.show(node.json ? answer : answer["records"] ?? answer)
+        node.show(node.json ? answer : answer["entries"] ?? answer)
     }
 }
 
 struct LogAcceptLoss: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "accept-loss",
-        abstract: "Records in the log itself that records are lost, so that the node starts.",
+        abstract: "Discard corrupt or missing log entries so that a single node can start again.",
         discussion: """
-            For a node without a copy to repair it from, and without a backup: restore that instead. Stop it first, and keep a copy of the \
-            data folder. Without --yes-lose this lists what is damaged or missing and changes \
-            nothing. With it, the indexes named are given up: blank records take their places and \
-            the log says so. The log as it was is kept beside it. When rows were folded from what \
-            is lost, all rows are moved aside too and folded anew by the next start. Exits 1 when \
-            nothing was changed.
+            This command loses data permanently. Use it only if there is no backup to restore. It \
+            is refused on a member of a cluster, which repairs its log from the other nodes. Stop \
+            the node and copy its data directory first.
+
+            Without --confirm-loss, the command lists the problems with their loss IDs, changes \
+            nothing, and exits with status 1.
+
+            With --confirm-loss, the command replaces the affected entries with blank entries and \
+            records the loss in the log. If the state store contains changes from those entries, \
+            the node rebuilds it from the log at the next start. The previous log and state store \
+            are kept in the data directory as log-before-loss-* and state-before-loss-*.
             """
     )
 
     @Option(
-        name: .customLong("yes-lose"),
+        name: .customLong("confirm-loss"),
         parsing: .upToNextOption,
         help: ArgumentHelp(
-            "What is given up, in the words of `log verify`, as 12:6-9.",
-            valueName: "word"
+            "The IDs of the losses to accept, as printed by `warbler log verify`. For example, "
+                + "12:6-9 means entries 6 to 9 of partition 12.",
+            valueName: "id"
         )
     )
-    var words: [String] = []
+    var lossIDs: [String] = []
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        guard words.isEmpty else {
-            let list = AdminValue.array(words.map { .string($0) })
-            node.show(try node.callOrRunOffline("log.accept-loss", ["words": list]))
+        guard lossIDs.isEmpty else {
+            let list = AdminValue.array(lossIDs.map { .string($0) })
+            node.show(try node.callOrRunOffline("log.accept-loss", ["loss_ids": list]))
             return
         }
         let answer = try node.callOrRunOffline("log.verify")
         node.show(answer)
-        let damaged = answer["damaged"]?.array ?? []
+        let damaged = answer["corrupt"]?.array ?? []
         guard !damaged.isEmpty else {
-            throw Outcome.fail("nothing is damaged, nothing was changed", Outcome.refused)
+            throw Outcome.fail("The log is intact. Nothing was changed.", Outcome.refused)
         }
-        let named = damaged.compactMap { $0["word"]?.string }.joined(separator: " ")
+        let named = damaged.compactMap { $0["loss_id"]?.string }.joined(separator: " ")
         throw Outcome.fail(
-            "nothing was changed. A backup has these records whole: Deploy/run --restore. To go on without them:\n"
-                + "    warbler log accept-loss --yes-lose \(named)",
+            "Nothing was changed. If you have a backup, restore it with `Deploy/run --restore`. "
+                + "To discard these entries permanently instead, run:\n"
+                + "    warbler log accept-loss --confirm-loss \(named)",
             Outcome.refused
         )
     }
@@ -192,13 +241,17 @@ struct LogAcceptLoss: ParsableCommand {
 struct RebuildCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebuild",
-        abstract: "Folds the log anew and compares the result with what is in use.",
+        abstract: "Check the state store by rebuilding a temporary copy from the log.",
         discussion: """
-            Nothing is changed: the rows are folded into a folder beside the data, which needs \
-            as much room as the state does and is removed at the end. Works on a running node, \
-            at the cost of its disk and of one processor, and on a stopped one. Exits 2 when \
-            the two differ, naming table, partition and key of the first row that does; then \
-            stop the node, move the state folder away and start: it is folded from the log.
+            The state store is the database that serves reads. This command replays the complete \
+            log into a temporary state store and compares the two. It does not change or replace \
+            the node's data. It works on a running or a stopped node, uses one CPU core, and needs \
+            as much free disk space as the state store occupies.
+
+            If the two differ, the command prints the table, partition and key of the first \
+            difference and exits with status 2. To repair the state store, stop the node, move the \
+            `state` directory out of the data directory, and start the node. The node then \
+            rebuilds the state store from the log.
             """
     )
 
@@ -208,9 +261,15 @@ struct RebuildCommand: ParsableCommand {
         let answer = try node.callOrRunOffline("rebuild")
         node.show(answer)
         guard answer["equal"]?.bool != true else { return }
-        let first = answer["first"]
-        let words = ["table", "partition", "key", "what"].compactMap { first?[$0]?.string }
-        Terminal.complain("log and rows differ, first: \(words.joined(separator: " "))")
+        let first = answer["first_difference"]
+        func text(_ name: String) -> String { first?[name]?.string ?? "unknown" }
+        Terminal.complain(
+            """
+            The state store does not match the log. The first difference is in table \
+            \(text("table")), partition \(text("partition")), key \(text("key")): \
+            \(text("problem")). For the repair procedure, run `warbler rebuild --help`.
+            """
+        )
         throw Outcome.damaged
     }
 }

@@ -4,10 +4,10 @@ import ArgumentParser
 struct ReportCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "report",
-        abstract: "Shows what users reported.",
+        abstract: "List and close abuse reports submitted by users.",
         discussion: """
-            Users report rooms, messages and people that should not be there. A report waits until \
-            somebody closes it; what to do about it is up to you.
+            Users can report rooms, messages and other users from their Matrix client. A report \
+            stays open until you close it. The server takes no action on reports automatically.
             """,
         subcommands: [ReportList.self, ReportClose.self]
     )
@@ -16,7 +16,7 @@ struct ReportCommands: ParsableCommand {
 struct ReportList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Lists open reports, oldest first."
+        abstract: "List the open reports, oldest first."
     )
 
     @OptionGroup var node: NodeOptions
@@ -30,10 +30,10 @@ struct ReportList: ParsableCommand {
 struct ReportClose: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "close",
-        abstract: "Takes a report off the list."
+        abstract: "Close a report, without changing the reported content or user."
     )
 
-    @Argument(help: "As `warbler report list` names it.") var id: String
+    @Argument(help: "The report ID, as shown by `warbler report list`.") var id: String
     @OptionGroup var node: NodeOptions
 
     func run() throws {

@@ -4,50 +4,64 @@ import ArgumentParser
 struct RoleCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "role",
-        abstract: "Says who looks after what.",
+        abstract: "Assign and list roles for role-based access control (RBAC).",
         discussion: """
-            Each account has one role:
-              owner          everything
-              administrator  people, rooms and machines; not the record
-              operator       machines, no people
-              moderator      rooms, reports and files
-              auditor        reads the record, changes nothing
-              support        unlocks and resets people and bots
-              person, bot    chat
-            A role is used by `warbler login`, never by a chat app.
+            Each account has exactly one role:
+
+              owner          has every permission that a role can have
+              administrator  manages users, rooms and the cluster; no audit log access
+              operator       manages the cluster; cannot manage users
+              moderator      handles abuse reports and media, and erases rooms
+              auditor        has read-only access, including the audit log
+              support        unlocks and recovers accounts with the role user or bot
+              user           uses Matrix only (the default)
+              bot            like user, but can have separate IP rules
+
+            A role's permissions apply only after `warbler login`, never in a Matrix client. \
+            Specs/Reference/Permissions.md lists the permissions of each role.
             """,
-        subcommands: [RoleGive.self, RoleList.self]
+        subcommands: [RoleAssign.self, RoleList.self]
     )
 }
 
-struct RoleGive: ParsableCommand {
+struct RoleAssign: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "give",
-        abstract: "Gives an account a role in place of the one it has.",
+        commandName: "assign",
+        abstract: "Assign a role to an account, replacing its current role.",
         discussion: """
-            `person` takes a role away. What is given here holds whatever a provider's groups say; `groups` leaves it \
-            to them again. The last owner stays one.
+            To revoke an administrative role, assign the role `user`. An assigned role overrides \
+            roles from OIDC or LDAP groups. Specify `groups` instead of a role to let group \
+            membership determine the role again. The role of the last owner cannot be changed.
             """
     )
 
-    @Argument(help: "Local part or user ID.") var name: String
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @Argument(
-        help: "owner, administrator, operator, moderator, auditor, support, person, bot; or groups."
+        help: """
+            One of owner, administrator, operator, moderator, auditor, support, user, bot or \
+            groups.
+            """
     )
     var role: String
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call("role.give", ["name": .string(name), "role": .string(role)]))
+        node.show(try node.call("role.assign", ["name": .string(name), "role": .string(role)]))
     }
 }
 
 struct RoleList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Lists all who have another role than person.",
+        abstract: "List all accounts whose role is not `user`.",
         discussion:
-            "Patrons gave the account its role, or a way in, from their desk: they are no second person to it."
+            """
+            The output shows the OIDC or LDAP provider whose groups granted the role, if any. It \
+            also shows the account's provisioners: the administrators who remotely created the \
+            account, reset its credentials, linked an identity to it or assigned its role. A \
+            provisioner could control the account, so the two cannot approve each other's erasure \
+            requests.
+            """
     )
 
     @OptionGroup var node: NodeOptions
@@ -61,7 +75,7 @@ struct RoleList: ParsableCommand {
 struct AccessCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "access",
-        abstract: "Who may do what, and from where.",
+        abstract: "Check permissions and manage IP allowlists and denylists.",
         subcommands: [
             AccessExplain.self, AccessLists.self, AccessAllow.self, AccessDeny.self,
             AccessRemove.self, AccessClear.self, AccessConfirm.self,
@@ -72,27 +86,40 @@ struct AccessCommands: ParsableCommand {
 struct AccessExplain: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "explain",
-        abstract: "Says whether somebody may do something, and why or why not.",
-        discussion: "For example: warbler access explain sam user unlock --on alice"
+        abstract: "Explain whether a user is allowed to run a command, and why.",
+        discussion: """
+            The command changes nothing. For example, to check whether sam can unlock alice:
+
+              warbler access explain sam user unlock --target alice
+            """
     )
 
-    @Argument(help: "Local part or user ID.") var who: String
-    @Argument(help: "A command (user lock), or an action of the table (people.erase).")
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var user: String
+    @Argument(
+        help: ArgumentHelp(
+            "A command (such as user lock) or a permission (such as users.erase).",
+            valueName: "command-or-permission"
+        )
+    )
     var action: [String]
-    @Option(help: ArgumentHelp("Whose account it would be done to.", valueName: "name"))
-    var on: String?
-    @Option(help: ArgumentHelp("The role that it would give.", valueName: "role"))
-    var giving: String?
+    @Option(help: ArgumentHelp("The account on which the command would act.", valueName: "name"))
+    var target: String?
+    @Option(help: ArgumentHelp("The role that the command would assign.", valueName: "role"))
+    var assignRole: String?
     @Option(
-        help: ArgumentHelp("Where they would come from: asks the lists, too.", valueName: "address")
+        help: ArgumentHelp(
+            "Also check the IP rules for a request from this IP address.",
+            valueName: "address"
+        )
     )
     var from: String?
     @OptionGroup var node: NodeOptions
 
     func run() throws {
         let question: AdminValue = [
-            "who": .string(who), "action": .string(action.joined(separator: ".")),
-            "on": on.map { .string($0) } ?? .null, "role": giving.map { .string($0) } ?? .null,
+            "user": .string(user), "permission": .string(action.joined(separator: ".")),
+            "target": target.map { .string($0) } ?? .null,
+            "role": assignRole.map { .string($0) } ?? .null,
             "from": from.map { .string($0) } ?? .null,
         ]
         node.show(try node.call("access.explain", question))

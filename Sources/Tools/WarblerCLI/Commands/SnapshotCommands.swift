@@ -8,12 +8,15 @@ import Threads
 struct SnapshotCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "snapshot",
-        abstract: "Writes everything into one encrypted file, and checks such a file.",
+        abstract: "Export and check snapshots (full backups in a single encrypted file).",
         discussion: """
-            Only the recovery key opens a snapshot. It is made with the first one, and no server keeps it: \
-            keep its file apart from the snapshots, and on paper.
+            A snapshot contains the data of the whole cluster, including uploaded files. Only the \
+            recovery key can decrypt a snapshot, and the cluster does not store this key. Store \
+            the recovery file separately from the snapshots, and keep a printed copy.
 
-            To restore, on an empty machine: Deploy/run --restore RECOVERY-FILE --from SNAPSHOT
+            To restore a snapshot, run this command on a machine with an empty data directory:
+
+              Deploy/run --restore RECOVERY-FILE --from SNAPSHOT
             """,
         subcommands: [SnapshotExport.self, SnapshotCheck.self]
     )
@@ -22,13 +25,25 @@ struct SnapshotCommands: ParsableCommand {
 struct SnapshotExport: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "export",
-        abstract: "Writes all that the cluster holds into one file, while people go on talking.",
-        discussion: "Where the recovery file is not there yet, it is made: keep it."
+        abstract: "Write a consistent snapshot of the cluster to an encrypted file.",
+        discussion: "The cluster stays online during the export. If the recovery file does not "
+            + "exist, this command creates it with a new recovery key. Store the file "
+            + "safely, because a restore is impossible without the key."
     )
 
-    @Argument(help: "The file to write; the node writes it.") var file: String
+    @Argument(
+        help: ArgumentHelp(
+            "The snapshot file to create. The node writes the file on its own machine and does "
+                + "not overwrite an existing file."
+        )
+    )
+    var file: String
     @Option(
-        help: ArgumentHelp("An earlier moment, in UTC, instead of this one.", valueName: "time")
+        help: ArgumentHelp(
+            "Export the data as of this earlier time (UTC), for example \"2026-12-24 "
+                + "17:30\". Defaults to the current time.",
+            valueName: "time"
+        )
     )
     var to: String?
     @OptionGroup var recovery: RecoveryOption
@@ -53,12 +68,19 @@ struct SnapshotExport: ParsableCommand {
 struct SnapshotCheck: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
-        abstract: "Reads a snapshot through, and says what it is of. No node is needed."
+        abstract: "Verify the integrity of a snapshot file without restoring it.",
+        discussion: """
+            The command reads and decrypts the whole file. It prints the server name, the time of \
+            the snapshot and the number of log entries. A running node is not required.
+
+            Exits with status 0 if the snapshot is intact, and with status 2 if it is unreadable \
+            or corrupt.
+            """
     )
 
-    @Argument(help: "The snapshot.") var file: String
+    @Argument(help: "The snapshot file to check.") var file: String
     @OptionGroup var recovery: RecoveryOption
-    @Flag(help: "Print the answer as JSON.") var json = false
+    @Flag(help: "Print the result as JSON.") var json = false
 
     func run() throws {
         let key = try recovery.readKnown()
@@ -78,16 +100,16 @@ func readThrough<Source: RestoreSource & ~Copyable>(_ source: inout Source) thro
     if let trouble = source.recordTrouble { throw ArchiveError.damaged(trouble) }
     return [
         "server_name": .string(source.manifest.serverName),
-        "moment": .string(utc(milliseconds: source.manifest.clock.milliseconds)),
-        "records": .integer(Int64(records)),
-        "whole": .bool(true),
+        "timestamp": .integer(Int64(source.manifest.clock.milliseconds)),
+        "entries": .integer(Int64(records)),
+        "valid": .bool(true),
     ]
 }
 
 func checkBackup(at place: String, json: Bool, _ body: () throws -> AdminValue) throws {
     let result: AdminValue
     do { result = try body() } catch {
-        throw Outcome.fail("\(place): \(error)", Outcome.damaged)
+        throw Outcome.fail("Verification of \(place) failed: \(error)", Outcome.damaged)
     }
     Terminal.show(json ? result.json(indented: true) : Report.text(result))
 }

@@ -4,15 +4,16 @@ import ArgumentParser
 struct UserCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "user",
-        abstract: "Creates and looks after accounts.",
+        abstract: "Create, inspect, recover, lock and deactivate user accounts.",
         discussion: """
-            A name is a local part (alice) or a whole user ID (@alice:example.org). A password \
-            is never an argument, where other users of the machine could read it: it is typed, \
-            or read from standard input, or generated and shown once.
+            Identify an account by its user name (alice) or its full user ID \
+            (@alice:example.org). Passwords are never passed as arguments, because other users of \
+            the machine could see them. A command prompts for the password, reads it from \
+            standard input, or generates one.
             """,
         subcommands: [
             UserCreate.self, UserInvite.self, UserList.self, UserShow.self,
-            UserResetPassword.self, UserRescue.self, UserLock.self, UserUnlock.self,
+            UserResetPassword.self, UserRecover.self, UserLock.self, UserUnlock.self,
             UserLink.self, UserUnlink.self, UserDeactivate.self,
         ]
     )
@@ -20,14 +21,14 @@ struct UserCommands: ParsableCommand {
 
 /// Where a new password comes from.
 struct PasswordOptions: ParsableArguments {
-    @Flag(help: "Let the server make a password and show it once.")
+    @Flag(help: "Generate a random password and print it once, instead of prompting for one.")
     var generatePassword = false
 
     func members(for name: String) throws -> [AdminValue.Member] {
         if generatePassword { return [.init("generate_password", true)] }
         guard let password = Terminal.readPassword(for: name), !password.isEmpty else {
             throw Outcome.fail(
-                "no password was given. Enter a password, or use --generate-password.",
+                "No password was entered. Enter a password, or use --generate-password.",
                 Outcome.usage
             )
         }
@@ -38,13 +39,23 @@ struct PasswordOptions: ParsableArguments {
 struct UserCreate: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "create",
-        abstract: "Makes an account."
+        abstract: "Create an account with a password.",
+        discussion: """
+            The command prompts for the password, or reads it from standard input. It works even \
+            if registration is closed. To let the user choose the password, use `warbler user \
+            invite`.
+            """
     )
 
-    @Argument(help: "Local part or user ID.") var name: String
-    @Option(help: ArgumentHelp("Name shown to others.", valueName: "text"))
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
+    @Option(help: ArgumentHelp("The name that other users see.", valueName: "text"))
     var displayName: String?
-    @Flag(help: "An owner: needs a second factor at the next login.") var admin = false
+    @Flag(
+        help: """
+            Assign the role `owner`. By default, an owner must set up two-factor authentication at \
+            the first login.
+            """
+    ) var admin = false
     @OptionGroup var password: PasswordOptions
     @OptionGroup var node: NodeOptions
 
@@ -63,17 +74,17 @@ struct UserCreate: ParsableCommand {
 struct UserList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Lists all accounts."
+        abstract: "List all accounts."
     )
 
-    @Flag(help: "Only those whose login asks for a password and nothing else.")
-    var withoutSecondFactor = false
+    @Flag(help: "List only accounts that have no second factor, omitting deactivated accounts.")
+    var withoutMfa = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
         let answer = try node.call(
             "user.list",
-            ["without_second_factor": .bool(withoutSecondFactor)]
+            ["without_mfa": .bool(withoutMfa)]
         )
         node.show(node.json ? answer : answer["users"] ?? answer)
     }
@@ -82,10 +93,10 @@ struct UserList: ParsableCommand {
 struct UserShow: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "show",
-        abstract: "Shows an account, its devices and rooms."
+        abstract: "Show an account's role, state, login methods, devices and number of rooms."
     )
 
-    @Argument(help: "Local part or user ID.") var name: String
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -104,7 +115,7 @@ struct UserResetPassword: ParsableCommand {
             """
     )
 
-    @Argument(help: "Local part or user ID.") var name: String
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var password: PasswordOptions
     @OptionGroup var node: NodeOptions
 
@@ -118,26 +129,33 @@ struct UserResetPassword: ParsableCommand {
 struct UserDeactivate: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "deactivate",
-        abstract: "Closes an account for good.",
+        abstract: "Deactivate an account permanently.",
         discussion: """
-            It leaves all rooms and cannot log in again; its name is not given out anew. With \
-            --erase its key is destroyed as well: what it wrote can then be read by nobody. \
-            From a desk, that waits for a second person: see `warbler approval`.
+            The user leaves all rooms and can no longer log in. The user name cannot be \
+            registered again. To block an account temporarily, use `warbler user lock`.
+
+            After `warbler login`, --erase only creates a request that needs two-person approval \
+            (see `warbler approval`).
             """
     )
 
-    @Argument(help: "Local part or user ID.") var name: String
-    @Flag(help: "Destroy the user's key: their messages are gone everywhere.") var erase = false
-    @Flag(help: "Do not ask.") var yes = false
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
+    @Flag(
+        help: """
+            Also erase the user's messages and files by destroying the user's encryption key on the \
+            server. This cannot be undone.
+            """
+    ) var erase = false
+    @Flag(help: "Do not ask for confirmation.") var yes = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
         if !yes {
             Terminal.note(
-                "\(erase ? "Close and erase" : "Close") the account \(name) for good? [yes/no] "
+                "Permanently \(erase ? "deactivate and erase" : "deactivate") \(name)? [yes/no] "
             )
             guard readLine() == "yes" else {
-                throw Outcome.fail("nothing was done", Outcome.refused)
+                throw Outcome.fail("Cancelled. No changes were made.", Outcome.refused)
             }
         }
         node.show(
@@ -152,15 +170,23 @@ struct UserDeactivate: ParsableCommand {
 struct UserInvite: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "invite",
-        abstract: "Prints a link by which somebody makes their account themselves.",
+        abstract: "Print an invitation link with which a new user creates an account.",
         discussion: """
-            They choose the password, and nobody else learns it. The link is for this name, works once and holds \
-            for a week: send it on a way that only they read.
+            The user opens the link and chooses a password. The link is valid for seven days and \
+            can be used once, only for this user name. Send it over a private channel, because \
+            the link is all that is needed to create the account.
             """
     )
 
-    @Argument(help: "Local part or user ID that they get.") var name: String
-    @Flag(help: "An owner: sets up a second factor with the first login.") var admin = false
+    @Argument(
+        help: "The user name (alice) or full user ID (@alice:example.org) of the new account."
+    ) var name: String
+    @Flag(
+        help: """
+            Assign the role `owner`. By default, an owner must set up two-factor authentication at \
+            the first login.
+            """
+    ) var admin = false
     @OptionGroup var node: NodeOptions
 
     func run() throws {
@@ -171,9 +197,9 @@ struct UserInvite: ParsableCommand {
     }
 }
 
-struct UserRescue: ParsableCommand {
+struct UserRecover: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "rescue",
+        commandName: "recover",
         abstract: "Recover an account that was compromised or whose user lost the second factor.",
         discussion: """
             This command logs out all devices and browsers. It removes the password, app passwords, \
@@ -184,21 +210,24 @@ struct UserRescue: ParsableCommand {
             """
     )
 
-    @Argument(help: "Local part or user ID.") var name: String
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("user.rescue", ["name": .string(name)])) }
+    func run() throws { node.show(try node.call("user.recover", ["name": .string(name)])) }
 }
 
 struct UserLock: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "lock",
-        abstract: "Keeps somebody out for now.",
+        abstract: "Lock an account temporarily.",
         discussion:
-            "They stay logged in and keep their keys, but can read and write nothing until `unlock`."
+            """
+            A locked user cannot read or send anything until you run `warbler user unlock`. The \
+            user's devices stay logged in and keep their encryption keys.
+            """
     )
 
-    @Argument(help: "Local part or user ID.") var name: String
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call("user.lock", ["name": .string(name)])) }
@@ -207,10 +236,14 @@ struct UserLock: ParsableCommand {
 struct UserUnlock: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "unlock",
-        abstract: "Lets somebody go on who was locked."
+        abstract: "Unlock an account that an administrator locked.",
+        discussion: """
+            An account that is missing from LDAP stays locked until it matches `ldap.filter` \
+            again.
+            """
     )
 
-    @Argument(help: "Local part or user ID.") var name: String
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var node: NodeOptions
 
     func run() throws { node.show(try node.call("user.unlock", ["name": .string(name)])) }
@@ -218,9 +251,14 @@ struct UserUnlock: ParsableCommand {
 
 /// Who somebody is in another system.
 struct ForeignOptions: ParsableArguments {
-    @Argument(help: "Local part or user ID.") var name: String
-    @Argument(help: "The `id` of an entry of `open_id_providers`, or ldap.") var provider: String
-    @Argument(help: "Who they are there, by what never changes: `sub`, or `entryUUID`.")
+    @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
+    @Argument(help: "The `idp_id` of an entry in `oidc_providers`, or `ldap`.") var provider: String
+    @Argument(
+        help: """
+            The user's permanent ID at the provider: the OIDC `sub` claim, or the value of the LDAP \
+            attribute named by `ldap.id_attribute`.
+            """
+    )
     var subject: String
 
     var members: AdminValue {
@@ -231,7 +269,8 @@ struct ForeignOptions: ParsableArguments {
 struct UserLink: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "link",
-        abstract: "Lets somebody log in with an account that they have elsewhere."
+        abstract:
+            "Link an OIDC or LDAP identity to an account, so that the user can log in with it."
     )
 
     @OptionGroup var person: ForeignOptions

@@ -6,19 +6,30 @@ import KeyFiles
 struct LoginCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "login",
-        abstract: "Gives you the commands of your role on a server, from here, for eight hours.",
+        abstract: "Log in to a server to administer it remotely for eight hours.",
         discussion: """
-            You open an address in any browser, log in there with your second factor, and type here what the page \
-            answers. Until `warbler logout`, every command goes to that server and says so, unless it names a node \
-            of this machine by --socket or --config.
+            The command prints a URL. Open it in any browser, sign in with your password and a \
+            second factor, and enter the confirmation code from the page in this terminal. Your \
+            account needs an administrative role, which determines the commands that you may run \
+            (see `warbler role`).
+
+            Until you run `warbler logout`, commands are sent to that server over HTTPS. To use a \
+            node on this machine instead, pass --socket or --config.
+
+            While you are logged in, the CLI also acts as a witness: it stores the hashes of the \
+            server's audit entries on this machine and warns you if an earlier entry changes.
             """
     )
 
-    @Argument(help: "The address that Matrix clients use, such as chat.example.org.") var server:
-        String
+    @Argument(
+        help: """
+            The server address that Matrix clients use, such as chat.example.org or \
+            https://chat.example.org:8448.
+            """
+    ) var server: String
     @Option(
         help: ArgumentHelp(
-            "Certificates (PEM) to trust instead of the system's.",
+            "A PEM file with CA certificates to trust instead of the system's trust store.",
             valueName: "file"
         )
     )
@@ -27,7 +38,10 @@ struct LoginCommand: ParsableCommand {
     func run() throws {
         guard let server = RemoteServer(server, authorities: try authorities()) else {
             throw Outcome.fail(
-                "name the server as HOST or https://HOST:PORT; http is for this machine only",
+                """
+                Invalid server address. Use HOST or https://HOST:PORT. Plain HTTP is allowed only \
+                for loopback addresses.
+                """,
                 Outcome.usage
             )
         }
@@ -37,17 +51,28 @@ struct LoginCommand: ParsableCommand {
             throw server.outcome(of: error)
         }
         guard let granted, let token = granted["access_token"]?.string else {
-            throw Outcome.fail("not logged in: the page's answer was not given", Outcome.refused)
+            throw Outcome.fail(
+                "Login cancelled: no confirmation code was entered.",
+                Outcome.refused
+            )
         }
         let person = "\(text("user_id", in: granted)) (\(text("role", in: granted)))"
         let login = try RemoteLogin.keep(token, of: person, at: server)
         _ = earlier?.revoke()
-        Terminal.show("Logged in at \(server.address) as \(login.person), for eight hours.")
+        Terminal.show(
+            """
+            Logged in to \(server.address) as \(login.person). The login is valid for eight \
+            hours.
+            """
+        )
         login.bearWitness()
-        Terminal.show("This machine is a witness of its record: \(login.witness.folder)")
+        Terminal.show("Audit log witness directory: \(login.witness.folder)")
         for name in NodeOptions.variables where environmentValue(name) != nil {
             Terminal.complain(
-                "$\(name) is set: commands go to the node of this machine until you unset it"
+                """
+                $\(name) is set, so commands still go to the local node. Unset it to use this \
+                login.
+                """
             )
         }
     }
@@ -61,7 +86,10 @@ struct LoginCommand: ParsableCommand {
         let text = String(decoding: (try? readSmallFile(ca)) ?? [], as: UTF8.self)
         guard text.contains("-----BEGIN CERTIFICATE-----") else {
             throw Outcome.fail(
-                "\(ca) cannot be read, or holds no certificate as PEM",
+                """
+                Cannot read a certificate from \(ca). Check that the file is readable and in PEM \
+                format.
+                """,
                 Outcome.usage
             )
         }
@@ -73,20 +101,21 @@ struct LoginCommand: ParsableCommand {
         let codes = try server.post([], to: "device")
         Terminal.show(
             """
-            Open this address in a browser, within ten minutes:
+            Open this URL in a browser within ten minutes and sign in:
 
                 \(text("verification_uri_complete", in: codes))
 
             """
         )
         while true {
-            Terminal.note("What the page answers: ")
+            Terminal.note("Confirmation code: ")
             guard let answer = readLine() else { return nil }
             do throws(RemoteServer.Problem) {
                 return try server.post(
                     [
                         ("grant_type", "urn:ietf:params:oauth:grant-type:device_code"),
-                        ("device_code", text("device_code", in: codes)), ("answer", answer),
+                        ("device_code", text("device_code", in: codes)),
+                        ("confirmation_code", answer),
                     ],
                     to: "token"
                 )
@@ -104,7 +133,8 @@ struct LoginCommand: ParsableCommand {
 struct LogoutCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "logout",
-        abstract: "Ends the login: commands go to the node of this machine again."
+        abstract: "End the remote login started by `warbler login`.",
+        discussion: "Later commands go to the node on this machine again."
     )
 
     func run() throws {
@@ -114,6 +144,6 @@ struct LogoutCommand: ParsableCommand {
         let wasHeard = login.revoke()
         try login.forget()
         guard wasHeard else { throw Outcome.unreachable }
-        Terminal.show("Logged out at \(login.server.address).")
+        Terminal.show("Logged out of \(login.server.address).")
     }
 }

@@ -41,7 +41,10 @@ struct RemoteLogin {
             )
         else {
             throw Outcome.fail(
-                "\(home)/login cannot be read: remove it, and log in again",
+                """
+                Cannot read the saved login \(home)/login. Delete the file and run `warbler \
+                login` again.
+                """,
                 Outcome.configuration
             )
         }
@@ -55,7 +58,10 @@ struct RemoteLogin {
         at server: RemoteServer
     ) throws -> RemoteLogin {
         guard let home, home.hasPrefix("/") else {
-            throw Outcome.fail("$HOME names no folder to keep the login in", Outcome.configuration)
+            throw Outcome.fail(
+                "Cannot save the login. Set $HOME or $XDG_STATE_HOME to an absolute path.",
+                Outcome.configuration
+            )
         }
         let login = RemoteLogin(server: server, token: token, person: person, home: home)
         let kept: AdminValue = [
@@ -70,7 +76,9 @@ struct RemoteLogin {
                 if access(path, F_OK) != 0 { try makeFolder(path) }
             }
             try replaceFile(Array(kept.json().utf8), at: home + "/login")
-        } catch { throw Outcome.fail("the login cannot be kept: \(error)", Outcome.refused) }
+        } catch {
+            throw Outcome.fail("Cannot save the login in \(home): \(error)", Outcome.refused)
+        }
         return login
     }
 
@@ -82,8 +90,11 @@ struct RemoteLogin {
         } catch {
             _ = server.outcome(of: error)
             Terminal.complain(
-                "the login at \(server.address) is forgotten here, but holds there until its eight hours are over, "
-                    + "or you log out everywhere on My account"
+                """
+                The login was removed from this machine, but \(server.address) did not revoke it. \
+                It remains valid for up to eight hours. To revoke it now, choose \"Sign out of \
+                all devices\" on the My account page.
+                """
             )
             return false
         }
@@ -96,7 +107,7 @@ extension RemoteServer {
     func outcome(of problem: Problem, json: Bool = false) -> ExitCode {
         switch problem {
         case .unreachable(let why):
-            Outcome.fail("\(address) cannot be asked: \(why)", Outcome.unreachable)
+            Outcome.fail("Cannot connect to \(address): \(why)", Outcome.unreachable)
         case .interrupted(let why): Outcome.brokeOff(why)
         case .refused(let failure): Outcome.refusal(failure, json: json)
         }

@@ -48,7 +48,7 @@ struct RemoteServer {
             return true
         }
         guard let value = try? AdminValue(parsing: body, isReply: true) else {
-            throw .unreachable("what answers is no Warbler")
+            throw .unreachable("the response is not from a Warbler server. Check the address.")
         }
         return value
     }
@@ -81,7 +81,7 @@ struct RemoteServer {
         switch last {
         case .result(let value): return value
         case .failure(let failure): throw .refused(failure)
-        case .progress, nil: throw .interrupted("the server's answer has no end")
+        case .progress, nil: throw .interrupted("the server's response is incomplete")
         }
     }
 
@@ -99,7 +99,7 @@ struct RemoteServer {
         take: ([UInt8]) -> Bool
     ) throws(Problem) {
         guard let url = EgressURL("\(address)/_matrix/client/unstable/warbler/\(endpoint)") else {
-            throw .unreachable("its address is too long")
+            throw .unreachable("the address is too long")
         }
         var settings = EgressClient.Settings()
         settings.timeoutMilliseconds = Self.silenceMilliseconds
@@ -140,12 +140,12 @@ struct RemoteServer {
         guard let error = body?["error"]?.string, let code = body?["errcode"]?.string else {
             // A proxy that gave up may have passed the request on.
             if [502, 504].contains(answer.status) {
-                return .interrupted("a proxy answers \(answer.status)")
+                return .interrupted("a proxy returned HTTP status \(answer.status)")
             }
             let advice =
                 answer.status == 503
-                ? "try again in a moment" : "name the address that Matrix clients use"
-            return .unreachable("status \(answer.status): \(advice)")
+                ? "Try again later." : "Use the address that Matrix clients use."
+            return .unreachable("HTTP status \(answer.status). \(advice)")
         }
         // OAuth has its code where Matrix has its words.
         let words = body?["error_description"]?.string
@@ -155,13 +155,16 @@ struct RemoteServer {
     private static func words(_ failure: EgressFailure) -> String {
         switch failure {
         case .unreachable(let why) where why.contains("CERTIFICATE_VERIFY_FAILED"):
-            "its certificate has expired or is not trusted; name an authority of your own by `warbler login --ca FILE`"
+            """
+            the TLS certificate has expired or is not trusted. To trust a private CA, use \
+            `warbler login --ca FILE`.
+            """
         case .unreachable(let why) where why.contains("failedToValidateHostname"):
-            "its certificate is for another name"
+            "the TLS certificate does not match the host name"
         case .unreachable(let why): why
-        case .unknownHost, .notAllowed: "its name is not known"
-        case .timedOut, .stopped: "it said nothing for a minute"
-        case .tooLarge: "its answer is too large"
+        case .unknownHost, .notAllowed: "the host name cannot be resolved"
+        case .timedOut, .stopped: "the server did not respond for 60 seconds"
+        case .tooLarge: "the response is too large"
         }
     }
 }

@@ -170,7 +170,7 @@ struct SendRulesTests {
             .targetPowerTooHigh(.infinite, .infinite), .powerLevelChange("users.@a:b"),
         ]
         for denial in denials { #expect(!"\(denial)".isEmpty) }
-        #expect("\(denials[1])" == "Needs power level 50, yours is 0")
+        #expect("\(denials[1])" == "This action requires power level 50, but your power level is 0")
         #expect("\(denials[3])".contains("infinite"))
     }
 }

@@ -43,19 +43,19 @@ struct AccessTests {
             let link = try await accounts.invite("carol", isAdministrator: false)
             let text = String(link.drop { $0 != "=" }.dropFirst())
             var browser = Browser(server)
-            try await browser.open(["is": text], at: "link")
+            try await browser.open(["token": text], at: "link")
             browser.page.expect(200)
             #expect(browser.text.contains("@carol:"))
-            try await browser.send(["is": text, "password": "123456"], to: "link")
+            try await browser.send(["token": text, "password": "123456"], to: "link")
             browser.page.expect(400)
             let password = "horse battery staple"
-            try await browser.send(["is": text, "password": password], to: "link")
+            try await browser.send(["token": text, "password": password], to: "link")
             browser.page.expect(303)
             try await browser.open([:], at: "account")
             #expect(browser.text.contains("My account"))
-            try await browser.open(["is": text], at: "link")
+            try await browser.open(["token": text], at: "link")
             browser.page.expect(400)
-            try await browser.open(["is": String(text.dropLast()) + "A"], at: "link")
+            try await browser.open(["token": String(text.dropLast()) + "A"], at: "link")
             browser.page.expect(400)
         }
     }
@@ -74,17 +74,17 @@ struct AccessTests {
             let login = #"{"type":"m.login.password","user":"alice","password":"secret-alice"}"#
             try await server.ask("POST", "/_matrix/client/v3/login", login).expect(403)
             var browser = Browser(server)
-            try await browser.open(["is": links[0]], at: "link")
+            try await browser.open(["token": links[0]], at: "link")
             browser.page.expect(400)
-            try await browser.open(["is": links[1]], at: "link")
+            try await browser.open(["token": links[1]], at: "link")
             try await browser.send(
-                ["is": links[1], "password": "horse battery staple"],
+                ["token": links[1], "password": "horse battery staple"],
                 to: "link"
             )
             browser.page.expect(303)
             try await alice.ask("GET", "/account/whoami").expect(401)
             for link in links {
-                try await browser.open(["is": link], at: "link")
+                try await browser.open(["token": link], at: "link")
                 browser.page.expect(400)
             }
         }
@@ -138,7 +138,7 @@ struct AccessTests {
                 let phone = try Phone(reading: browser)
                 try await browser.send(["code": phone.code()])
                 try await browser.send(["answer": "written"])
-                #expect(browser.text.contains("Log out devices"))
+                #expect(browser.text.contains("Sign out devices"))
                 try await browser.send(["answer": "allow"])
                 browser.page.expect(200)
             }

@@ -123,7 +123,9 @@ struct LoginPageTests {
                 try await browser.open(app.request())
                 try await browser.send(["user": name, "password": "wrong"])
                 browser.page.expect(403)
-                #expect(browser.text.contains(#"<p id="problem" role="alert">The user name or"#))
+                #expect(
+                    browser.text.contains(#"<p id="problem" role="alert">Incorrect username or"#)
+                )
                 #expect(!browser.text.contains("<script"))
                 try await browser.send(["user": "alice", "password": "secret-alice"])
                 browser.page.expect(200)

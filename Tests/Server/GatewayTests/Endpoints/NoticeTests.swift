@@ -91,8 +91,8 @@ struct NoticeTests {
             _ = try await login("alice", at: server, name)
             let text = try await reader.next()
             let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
-            #expect(lines.first == "A new device was logged in to your account: “Phoneof alice”.")
-            #expect(text.contains("\nAddress: 127.0.0.1\n") && text.contains("(UTC)"))
+            #expect(lines.first == "A new device signed in to your account: “Phoneof alice”.")
+            #expect(text.contains("\nIP address: 127.0.0.1\n") && text.contains("(UTC)"))
             #expect(
                 text.hasSuffix(": http://localhost:8008/_matrix/client/unstable/warbler/account")
             )
@@ -107,7 +107,7 @@ struct NoticeTests {
             #expect(tags?["content"]?["tags"] == ["m.server_notice": [:]])
             #expect(
                 try await reader.state("m.room.name").expect(200)
-                    == ["name": "Notices of test.example"]
+                    == ["name": "Server notices (test.example)"]
             )
             try await reader.state("m.room.encryption").expect(404)
 
@@ -147,7 +147,7 @@ struct NoticeTests {
                     + #""new_password":"another secret"}"#
             )
             #expect(
-                try await reader.next().hasPrefix("The password of your account was changed.\n")
+                try await reader.next().hasPrefix("Your password was changed.\n")
             )
             #expect(reader.rooms == [room])
             #expect(try await alice.get("/joined_rooms")["joined_rooms"] == [.string(room)])
@@ -186,7 +186,7 @@ struct NoticeTests {
             _ = try await login("bob", at: server, fields: chinese)
             #expect(try await reader.next().hasPrefix("Ein neues Gerät"))
             let name = try await reader.state("m.room.name").expect(200)["name"]
-            #expect(name == "Mitteilungen von test.example")
+            #expect(name == "Serverhinweise (test.example)")
         }
     }
 
@@ -201,7 +201,8 @@ struct NoticeTests {
             var count = 0
             while count < 10 {
                 let line = try await reader.next().split(separator: "\n")[1]
-                count += line.firstMatch(of: #/That was (\d+) times/#).flatMap { Int($0.1) } ?? 1
+                count +=
+                    line.firstMatch(of: #/This happened (\d+) times/#).flatMap { Int($0.1) } ?? 1
             }
             #expect(count == 10 && reader.texts.count < 10)
         }
@@ -218,9 +219,9 @@ struct NoticeTests {
             reader.user = alice
             let text = try await reader.next()
             let headline =
-                "An administrator gave your account a new password and removed its second"
-            #expect(text.hasPrefix(headline + " factors.\n"))
-            #expect(!text.contains("Address"))
+                "An administrator reset your password and removed your two-factor authentication"
+            #expect(text.hasPrefix(headline + " methods.\n"))
+            #expect(!text.contains("IP address"))
 
             let speaker = "@Notices:test.example"
             #expect(try await accounts.list().map(\.isSpeaker) == [true, false])

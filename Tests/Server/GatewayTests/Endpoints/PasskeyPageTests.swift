@@ -59,7 +59,11 @@ struct PasskeyPageTests {
             lured.origin = "http://localhost:9"
             try await browser.send(["passkey": try lured.answer(to: wish)])
             browser.page.expect(403)
-            #expect(browser.text.contains(#"id="problem" role="alert">That did not work."#))
+            #expect(
+                browser.text.contains(
+                    #"id="problem" role="alert">The passkey could not be verified."#
+                )
+            )
             let answer = try passkey.answer(to: wish)
             try await browser.send(["passkey": answer])
             browser.page.expect(200)
@@ -188,7 +192,7 @@ struct PasskeyPageTests {
             _ = try await server.user("alice")
             var browser = Browser(server)
             try await browser.logIn("alice")
-            #expect(browser.text.contains("Passkeys do not work at the address of this server"))
+            #expect(browser.text.contains("Passkeys are not available on this server"))
             #expect(browser.text.contains(#"value="beginAuthenticator""#))
             #expect(!browser.text.contains(#"value="beginPasskey""#))
             try await browser.send(["do": "beginPasskey"], to: "account")

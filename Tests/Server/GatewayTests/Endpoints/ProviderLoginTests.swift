@@ -18,7 +18,7 @@ struct ProviderLoginTests: ProviderVisiting {
                 for name in ["Ada@example.org", "renamed"] {
                     browser.cookie = ""
                     try await browser.open(app.request())
-                    #expect(browser.text.contains("Log in with The company"))
+                    #expect(browser.text.contains("Sign in with The company"))
                     try await visit(company, as: "4711", named: name, &browser)
                     #expect(browser.text.contains("@ada:test.example"))
                     try await browser.send(["answer": "allow"])
@@ -72,15 +72,15 @@ struct ProviderLoginTests: ProviderVisiting {
                     in: .control
                 )
                 let ada = RoleAdministration(server.gateway, by: fresh.userID)
-                await #expect(throws: AccessRefusal.self) { _ = try await ada.require(.readPeople) }
+                await #expect(throws: AccessRefusal.self) { _ = try await ada.require(.readUsers) }
                 #expect(try await role(in: "it") == .administrator)
-                try await ada.require(.readPeople)
+                try await ada.require(.readUsers)
                 #expect(try await role(in: "it", "audit") == .auditor)
                 #expect(try await role(in: "owner", "IT") == .person)
                 let sam = try await server.user("sam", as: .support)
                 try await RoleAdministration(server.gateway, by: sam.id).patronize(
                     "ada",
-                    by: .helpPeople,
+                    by: .supportUsers,
                     isNew: false
                 )
                 #expect(try await role(in: "it") == .person)
@@ -110,7 +110,7 @@ struct ProviderLoginTests: ProviderVisiting {
                 try await stranger.open(app.request())
                 try await visit(company, as: "1", named: "alice", &stranger)
                 stranger.page.expect(403)
-                #expect(stranger.text.contains("an account of your name"))
+                #expect(stranger.text.contains("account with your username already exists"))
 
                 var owner = Browser(server)
                 try await owner.logIn("alice")
@@ -118,14 +118,14 @@ struct ProviderLoginTests: ProviderVisiting {
                 #expect(owner.text.contains("Unlink The company"))
                 try await stranger.open(app.request())
                 try await visit(company, as: "1", named: "alice", &stranger)
-                #expect(stranger.text.contains("You are @alice:test.example"))
+                #expect(stranger.text.contains("Signed in as @alice:test.example"))
 
                 // It opens one account.
                 var bob = Browser(server)
                 try await bob.logIn("bob")
                 try await visit(company, as: "1", named: "bob", &bob, links: true)
                 bob.page.expect(403)
-                #expect(bob.text.contains("another account here already"))
+                #expect(bob.text.contains("already linked to another account"))
 
                 let unlink = ["do": "unlink", "provider": "company", "subject": "1"]
                 try await owner.send(unlink, to: "account")
@@ -133,7 +133,7 @@ struct ProviderLoginTests: ProviderVisiting {
                 try await stranger.send(["answer": "allow"])
                 #expect(stranger.answer("code") == nil, "a page that was open lets nobody in")
                 try await owner.open([:], at: "account")
-                #expect(owner.text.contains("Log out everywhere"))
+                #expect(owner.text.contains("Sign out of all devices"))
                 stranger.cookie = ""
                 try await stranger.open(app.request())
                 try await visit(company, as: "1", named: "alice", &stranger)
@@ -154,7 +154,7 @@ struct ProviderLoginTests: ProviderVisiting {
                 let unlink = ["do": "unlink", "provider": "company", "subject": "1"]
                 try await browser.send(unlink, to: "account")
                 browser.page.expect(400)
-                #expect(browser.text.contains("Choose a password first"))
+                #expect(browser.text.contains("Set a password first"))
                 let new = ["do": "changePassword", "new": "horse battery staple"]
                 try await browser.send(new, to: "account")
                 try await browser.send(unlink, to: "account")
@@ -187,7 +187,7 @@ struct ProviderLoginTests: ProviderVisiting {
 
                     // A provider that passes its people on to another one.
                     try await browser.open(answer, at: "callback/other")
-                    #expect(browser.answer("problem") == "refused")
+                    #expect(browser.answer("error") == "refused")
 
                     var changed = answer
                     let state = try #require(answer["state"])
@@ -196,9 +196,9 @@ struct ProviderLoginTests: ProviderVisiting {
                     browser.page.expect(400)
 
                     try await browser.open(answer, at: "callback/company")
-                    #expect(browser.answer("problem") == nil)
+                    #expect(browser.answer("error") == nil)
                     try await browser.open(answer, at: "callback/company")
-                    #expect(browser.answer("problem") == "refused", "the code is spent")
+                    #expect(browser.answer("error") == "refused", "the code is spent")
                     try await browser.open(["login": login], at: "provider/nobody")
                     browser.page.expect(400)
                     let troubles = server.troubles.take()
@@ -284,10 +284,10 @@ struct ProviderLoginTests: ProviderVisiting {
                 browser.page.expect(303)
                 try await follow(&browser)
                 browser.page.expect(503)
-                #expect(browser.text.contains("does not answer at the moment"))
+                #expect(browser.text.contains("is currently unavailable"))
                 try await browser.send(["answer": "another"])
                 try await browser.send(["user": "alice", "password": "secret-alice"])
-                #expect(browser.text.contains("You are @alice:test.example"))
+                #expect(browser.text.contains("Signed in as @alice:test.example"))
                 #expect(server.troubles.take().count == 1)
             }
         }

@@ -108,7 +108,7 @@ struct RoleTests {
             let rescue = try #require(try await accounts.rescue("alice", by: sam.id))
             var browser = Browser(server)
             for (link, name) in [(invitation, "otto"), (rescue, "alice")] {
-                let fields = ["is": String(link.drop { $0 != "=" }.dropFirst())]
+                let fields = ["token": String(link.drop { $0 != "=" }.dropFirst())]
                 try await browser.open(fields, at: "link")
                 browser.page.expect(200)
                 _ = try await RoleAdministration(server.gateway, by: nil).give(

@@ -328,7 +328,7 @@ struct AccountRecoveryTests: ProviderVisiting {
         account.works[.invitationLink] = {
             var browser = Browser(server)
             let link = String(invitation.drop { $0 != "=" }.dropFirst())
-            try await browser.open(["is": link], at: "link")
+            try await browser.open(["token": link], at: "link")
             return browser.page.status == 200
         }
         let codes = try await server.ask("POST", pages + "device", "client_id=warbler").expect(200)
@@ -340,7 +340,9 @@ struct AccountRecoveryTests: ProviderVisiting {
         let fields = [
             "grant_type": "urn:ietf:params:oauth:grant-type:device_code",
             "device_code": codes["device_code"]?.string ?? "",
-            "answer": String(try #require(browser.text.split(separator: "<code>").last).prefix(9)),
+            "confirmation_code": String(
+                try #require(browser.text.split(separator: "<code>").last).prefix(9)
+            ),
         ]
         let granted = try await server.ask("POST", pages + "token", form(fields)).expect(200)
         var router = Router<HTTPRoute>()

@@ -40,7 +40,10 @@ struct ClusterTokenTests {
             // That node never saw the phone's token, and does not hear that it is revoked.
             try await phone.post("/logout")
             let refused = try await until(503, alice.at(alone))
-            #expect(refused?.json["error"]?.string?.contains("lost touch") == true)
+            #expect(
+                refused?.json["error"]?.string?.contains("cannot reach the rest of the cluster")
+                    == true
+            )
             #expect(try await phone.at(alone).ask("GET", "/account/whoami").status == 503)
             cluster.cutOff(nil)
             _ = try await until(200, alice.at(alone))

@@ -22,7 +22,7 @@ struct DeskCommandTests {
         let answer = try #require(browser.text.split(separator: "<code>").last).prefix(9)
         let fields = [
             "grant_type": "urn:ietf:params:oauth:grant-type:device_code",
-            "device_code": codes["device_code"]?.string ?? "", "answer": String(answer),
+            "device_code": codes["device_code"]?.string ?? "", "confirmation_code": String(answer),
         ]
         return try #require(
             try await server.ask("POST", prefix + "token", form(fields)).json["access_token"]?

@@ -132,9 +132,9 @@ enum ReadyRequests {
             let link = try await accounts.invite("dave\(scene.number)", isAdministrator: false)
             var browser = Browser(scene.server)
             let text = String(link.drop { $0 != "=" }.dropFirst())
-            try await browser.open(["is": text], at: "link")
+            try await browser.open(["token": text], at: "link")
             return ReadyRequest(
-                body: form(["is": text, "password": "horse battery staple"]),
+                body: form(["token": text, "password": "horse battery staple"]),
                 fields: ["Cookie: \(browser.cookie)"]
             )
         },

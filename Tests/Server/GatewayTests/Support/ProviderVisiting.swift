@@ -33,7 +33,7 @@ extension ProviderVisiting {
         guard browser.header("Location")?.contains("/continue?") == true else {
             return try await browser.open([:], at: "account")
         }
-        let names = ["login", "problem", "provider"]
+        let names = ["login", "error", "provider"]
         let fields = names.compactMap { name in browser.answer(name).map { (name, $0) } }
         try await browser.open(Dictionary(fields) { $1 }, at: "continue")
     }

@@ -24,7 +24,7 @@ struct AccountPages: Sendable {
     func response(note: String?, problem: MatrixError?) -> HTTPResponse {
         let reset = action == .reset ? resetSection : ""
         let told: HTML =
-            problem.map { "<p id=\"problem\" role=\"alert\">\(text(of: $0))</p>" }
+            problem.map(LoginWords.of(language).alert)
             ?? note.map { "<p class=\"note\" role=\"status\">\($0)</p>" } ?? ""
         return Page(
             title: words.account,
@@ -42,20 +42,9 @@ struct AccountPages: Sendable {
                 \(passwordSection)
                 \(action == .reset ? "" : resetSection)
                 \(closingSection)
-                \(form(.leave, words.leave, isQuiet: true))
+                <footer>\(form(.leave, words.leave, isQuiet: true))</footer>
                 """
         ).response.saying(whenToRetry: problem)
-    }
-
-    private func text(of problem: MatrixError) -> String {
-        switch problem.code {
-        case .weakPassword: LoginWords.of(language).weakPassword
-        case .invalidParam: problem.message
-        case .limitExceeded where problem.status == 429:
-            LoginWords.of(language).tooOften
-                .filled(with: String(problem.retryAfterSeconds ?? 1))
-        default: problem.message
-        }
     }
 
     func form(
@@ -123,15 +112,15 @@ struct AccountPages: Sendable {
     private var appPasswordSection: HTML {
         let rows = owner.factors.appPasswords.map { password in
             let name = Base64.encode(password.mac, urlSafe: true)
-            let end =
+            let end: HTML =
                 password.expiresAt == 0
-                ? "" : " · " + words.until.filled(with: Self.moment(password.expiresAt))
+                ? "" : "<br>\(words.until.filled(with: Self.moment(password.expiresAt)))"
             return """
                 <li><div><strong>\(password.name)</strong><br>
                 <span class="small">\(Self.moment(password.createdAt))\(end)</span></div>
                 \(form(
                     .removeAppPassword,
-                    words.remove,
+                    words.revoke,
                     isQuiet: true,
                     "<input type=\"hidden\" name=\"password\" value=\"\(name)\">"
                 ))</li>
@@ -231,7 +220,7 @@ struct AccountPages: Sendable {
                 <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required\(focus)>
                 \(form.carried)
                 <input type="hidden" name="do" value="\(AccountChange.setAuthenticator.rawValue)">
-                <button>\(words.goOn)</button>
+                <button>\(words.verify)</button>
                 </form>
                 <p><a href="account">\(form.words.cancel)</a></p>
                 """
@@ -263,7 +252,7 @@ struct AccountPages: Sendable {
                 <h1>\(words.newAppPassword.filled(with: name))</h1>
                 <p><code>\(text)</code></p>
                 <p>\(words.shownOnce)</p>
-                <a class="button" href="account">\(FactorWords.of(language).haveWritten)</a>
+                <a class="button" href="account">\(words.done)</a>
                 """
         ).response
     }

@@ -77,21 +77,22 @@ struct DirectoryWords: Sendable {
 
     private static let english = DirectoryWords(
         why:
-            "If you have an account at %, you can log in with its name and password. This account then goes with that one: only your administrator can part them.",
-        linked: "You can log in with your name and password of %.",
-        wrong: "% knows nobody by this name and password."
+            "Link your % account to sign in with its username and password. Only your administrator can remove this link.",
+        linked: "Your account is linked to %. You can sign in with that username and password.",
+        wrong: "Incorrect username or password for %."
     )
 
     private static let german = DirectoryWords(
         why:
-            "Haben Sie ein Konto bei %, können Sie sich mit dessen Namen und Passwort anmelden. Dieses Konto gehört dann zu jenem: Nur Ihre Verwaltung kann beide trennen.",
-        linked: "Sie können sich mit Ihrem Namen und Passwort von % anmelden.",
-        wrong: "% kennt niemanden mit diesem Namen und Passwort."
+            "Verknüpfen Sie Ihr Konto bei %, um sich mit dessen Benutzernamen und Passwort anzumelden. Nur Ihr Administrator kann die Verknüpfung aufheben.",
+        linked:
+            "Ihr Konto ist mit % verknüpft. Sie können sich mit den dortigen Zugangsdaten anmelden.",
+        wrong: "Benutzername oder Passwort für % ist falsch."
     )
 
     private static let chinese = DirectoryWords(
-        why: "如果您在 % 有账户，可以用它的用户名和密码登录。此后这两个账户将绑定在一起，只有管理员才能将它们分开。",
-        linked: "您可以用 % 的用户名和密码登录。",
-        wrong: "% 中没有与此用户名和密码相符的人。"
+        why: "关联 % 账户后，即可使用其用户名和密码登录。只有管理员可以取消此关联。",
+        linked: "您的账户已关联 %，可以使用其用户名和密码登录。",
+        wrong: "% 的用户名或密码不正确。"
     )
 }

@@ -9,25 +9,23 @@ struct LinkWords: Sendable {
         switch language {
         case .english:
             LinkWords(
-                welcome: "Welcome",
-                rescue: "Back into your account",
-                yourName:
-                    "Your name here is %. Choose a password: it opens your account from now on.",
-                goOn: "Go on"
+                welcome: "Set up your account",
+                rescue: "Recover your account",
+                yourName: "Your Matrix ID is %. Choose a password for this account.",
+                goOn: "Continue"
             )
         case .german:
             LinkWords(
-                welcome: "Willkommen",
-                rescue: "Zurück in Ihr Konto",
-                yourName:
-                    "Sie heißen hier %. Wählen Sie ein Passwort: Damit öffnen Sie Ihr Konto von jetzt an.",
+                welcome: "Konto einrichten",
+                rescue: "Konto wiederherstellen",
+                yourName: "Ihre Matrix-ID lautet %. Legen Sie ein Passwort für dieses Konto fest.",
                 goOn: "Weiter"
             )
         case .chinese:
             LinkWords(
-                welcome: "欢迎",
-                rescue: "重新进入您的账户",
-                yourName: "您在这里的名称是 %。请设置密码，今后用它登录您的账户。",
+                welcome: "设置您的账户",
+                rescue: "恢复您的账户",
+                yourName: "您的 Matrix ID 是 %。请为此账户设置密码。",
                 goOn: "继续"
             )
         }

@@ -63,7 +63,7 @@ extension Endpoint {
         prefixes: ["/_matrix/client/unstable"],
         by: .anyone,
         work: .page { call in
-            let text = try OAuthFields(call.request.queryItems).need("is")
+            let text = try OAuthFields(call.request.queryItems).need("token")
             let link = try await call.link(text)
             var page = call.page(of: link, text)
             page.headers.append(call.browserSecret().header)
@@ -83,7 +83,7 @@ extension Endpoint {
             guard call.isFromOwnPage, let secret = call.browser.secret else {
                 throw PageProblem.stale
             }
-            let text = fields["is"] ?? ""
+            let text = fields["token"] ?? ""
             let link = try await call.link(text)
             let person: ProvenPerson
             do {
@@ -124,7 +124,7 @@ extension Call {
         if let maker = link.maker {
             let verdict = try await Access.decide(
                 .desk(gateway.holder(maker).loggedInAnew),
-                link.kind == .invitation ? .managePeople : .helpPeople,
+                link.kind == .invitation ? .manageUsers : .supportUsers,
                 on: gateway.holder(link.userID),
                 giving: link.isAdministrator ? .owner : nil
             )
@@ -185,12 +185,7 @@ extension Call {
         let language = PageLanguage(self)
         let words = LinkWords.of(language)
         let title = link.kind == .invitation ? words.welcome : words.rescue
-        let note: HTML =
-            problem.map {
-                let text =
-                    $0.code == .weakPassword ? LoginWords.of(language).weakPassword : $0.message
-                return "<p id=\"problem\" role=\"alert\">\(text)</p>"
-            } ?? ""
+        let note = problem.map(LoginWords.of(language).alert) ?? ""
         return Page(
             title: title,
             status: problem?.status ?? 200,
@@ -203,7 +198,7 @@ extension Call {
                 <input name="user" value="\(link.userID)" autocomplete="username" hidden>
                 <label for="password">\(LoginWords.of(language).newPassword)</label>
                 <input id="password" name="password" type="password" autocomplete="new-password" required autofocus>
-                <input type="hidden" name="is" value="\(text)">
+                <input type="hidden" name="token" value="\(text)">
                 <button>\(words.goOn)</button>
                 </form>
                 """

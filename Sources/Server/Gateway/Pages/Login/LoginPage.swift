@@ -18,7 +18,10 @@ extension Endpoint {
             let fields = try OAuthFields(call.request.queryItems)
             let id = try fields.need("client_id")
             guard let client = call.gateway.oauth.clients.client(id) else {
-                throw OAuthRefusal(.invalidRequest, "The client is not registered here")
+                throw OAuthRefusal(
+                    .invalidRequest,
+                    "Unknown client_id: the client is not registered"
+                )
             }
             // Nobody is sent anywhere before they have said so themselves, also not with a refusal: anybody can
             // register an address.

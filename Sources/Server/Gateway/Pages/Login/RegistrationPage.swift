@@ -51,11 +51,11 @@ extension Call {
     ) async throws -> ProvenPerson {
         try gateway.limit(.loginPerAddress, request.remoteAddress.network.description)
         switch settings.registration {
-        case .closed: throw MatrixError.forbidden("Registration is closed on this server")
+        case .closed: throw MatrixError.forbidden("Registration is disabled on this server")
         case .open: break
         case .token(let expected):
             guard Self.isEqual(fields["token"] ?? "", expected) else {
-                throw MatrixError(.unauthorized, "The registration token is not valid")
+                throw MatrixError(.unauthorized, "Invalid registration token")
             }
         }
         let user = try newUser(fields["user"] ?? "")

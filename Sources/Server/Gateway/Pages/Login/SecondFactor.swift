@@ -19,7 +19,7 @@ extension Call {
         let guess = try isLong ? [attempt] : codeGuess(at: account)
         try gateway.take(guess)
         guard let use = try factor(shownIn: fields, of: factors, during: login) else {
-            throw MatrixError.forbidden("The code is wrong or was used before")
+            throw MatrixError.forbidden("The code is incorrect or has already been used")
         }
         try await change(person, [use])
         gateway.giveBack(guess)
@@ -76,7 +76,7 @@ extension Call {
     ) async throws(MatrixError) -> [String] {
         guard secret.count == AuthenticatorCode.secretCount,
             let step = AuthenticatorCode.step(of: code, secret, now: time)
-        else { throw MatrixError.forbidden("The code is wrong") }
+        else { throw MatrixError.forbidden("The code is incorrect") }
         let codes = freshRecoveryCodes()
         try await change(
             person,
@@ -111,7 +111,7 @@ extension LoginForm {
             <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required autofocus\
             \(wrong.field)>
             \(carried)
-            <button name="answer" value="code">\(words.goOn)</button>
+            <button name="answer" value="code">\(words.verify)</button>
             </form>
             """
         return page(
@@ -129,7 +129,7 @@ extension LoginForm {
             <label for="recovery">\(words.recoveryCode)</label>
             <input id="recovery" name="recovery" autocomplete="off" autocapitalize="none" spellcheck="false" required>
             \(carried)
-            <button name="answer" value="recovery">\(words.goOn)</button>
+            <button name="answer" value="recovery">\(words.verify)</button>
             </form>
             <p class="small">\(words.lostAll)</p>
             </details>
@@ -157,7 +157,7 @@ extension LoginForm {
             <input id="code" name="code" inputmode="numeric" autocomplete="one-time-code" required\(wrong.field)\
             \(problem == nil ? "" : " autofocus")>
             \(carried)
-            <button name="answer" value="code">\(words.goOn)</button>
+            <button name="answer" value="code">\(words.verify)</button>
             <button name="answer" value="refuse" class="quiet" formnovalidate>\(self.words.cancel)</button>
             </form>
             \(newPasskeyPart(passkey))

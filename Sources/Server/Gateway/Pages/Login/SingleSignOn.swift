@@ -26,7 +26,7 @@ extension Endpoint {
         work: .page { call in
             let text = try OAuthFields(call.request.queryItems).need("redirectUrl")
             guard let address = RedirectAddress(olderClient: text) else {
-                throw OAuthRefusal(.invalidRequest, "No answer may be sent to this redirectUrl")
+                throw OAuthRefusal(.invalidRequest, "redirectUrl is not an allowed redirect URL")
             }
             return try await call.beginLogin(for: .olderClient(address), in: PageLanguage(call))
         }
@@ -39,7 +39,7 @@ extension Endpoint {
         by: .anyone,
         work: .page { call in
             guard call.path("authType") == Challenge.Stage.loginPage.rawValue else {
-                throw OAuthRefusal(.invalidRequest, "This stage has no page")
+                throw OAuthRefusal(.invalidRequest, "This authentication type has no fallback page")
             }
             let session = try OAuthFields(call.request.queryItems).need("session")
             return Page.redirect(

@@ -17,8 +17,7 @@ extension Call {
             \(PasskeyForm.nameField(words))
             <input type="hidden" name="do" value="\(AccountChange.addPasskey.rawValue)">
             """
-        let note: HTML =
-            problem.map { "<p id=\"problem\" role=\"alert\">\($0.message)</p>" } ?? ""
+        let note = problem.map(LoginWords.of(language).alert) ?? ""
         return Page(
             title: words.add,
             status: problem?.status ?? 200,

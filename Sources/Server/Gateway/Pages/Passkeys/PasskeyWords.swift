@@ -25,56 +25,57 @@ struct PasskeyWords: Sendable {
     private static let english = PasskeyWords(
         passkeys: "Your passkeys and security keys:",
         use: "Use a passkey or security key",
-        useFailed: "That did not work. Try again, or take another way.",
+        useFailed: "The passkey could not be verified. Try again, or use another method.",
         add: "Add a passkey or security key",
         whatHappens:
-            "Your browser asks for a security key, a phone, or whatever unlocks this device. What it has made here "
-            + "works at no other address, so nobody can lure it out of you.",
-        name: "What do you call it? For example: my phone",
-        nameMissing: "Give it a name of up to 100 letters.",
-        addFailed: "That did not work. Try again; each can be added once.",
-        added: "It is added. From now on you can log in with it, beside your password.",
-        removed: "It is removed.",
-        orPasskey: "Rather use a passkey or security key",
-        needsScript: "Passkeys need JavaScript, and that is off in this browser.",
+            "Your browser will ask you to use your fingerprint, face, screen lock, phone or security key. A passkey works only on this website, so it protects you from phishing.",
+        name: "Passkey name (for example, “My phone”)",
+        nameMissing: "The name is empty or too long. Enter a short name.",
+        addFailed:
+            "The passkey could not be added. Check that you have not already added it, then try again.",
+        added:
+            "The passkey has been added. You can now use it after your password when you sign in.",
+        removed: "The passkey has been removed.",
+        orPasskey: "Use a passkey or security key instead",
+        needsScript: "To use a passkey, enable JavaScript in your browser.",
         notHere:
-            "Passkeys do not work at the address of this server: browsers want one with a name that begins with https."
+            "Passkeys are not available on this server. They require an HTTPS address with a domain name."
     )
 
     private static let german = PasskeyWords(
         passkeys: "Ihre Passkeys und Sicherheitsschlüssel:",
-        use: "Passkey oder Sicherheitsschlüssel benutzen",
+        use: "Passkey oder Sicherheitsschlüssel verwenden",
         useFailed:
-            "Das hat nicht geklappt. Versuchen Sie es noch einmal oder auf einem anderen Weg.",
+            "Der Passkey konnte nicht überprüft werden. Versuchen Sie es erneut oder verwenden Sie eine andere Methode.",
         add: "Passkey oder Sicherheitsschlüssel hinzufügen",
         whatHappens:
-            "Ihr Browser fragt nach einem Sicherheitsschlüssel, einem Telefon oder dem, was dieses Gerät entsperrt. Was "
-            + "dabei entsteht, gilt an keiner anderen Adresse: Niemand kann es Ihnen entlocken.",
-        name: "Wie nennen Sie ihn? Zum Beispiel: mein Telefon",
-        nameMissing: "Geben Sie ihm einen Namen mit höchstens 100 Buchstaben.",
+            "Ihr Browser fragt nach Fingerabdruck, Gesichtserkennung, Displaysperre, Smartphone oder Sicherheitsschlüssel. Ein Passkey funktioniert nur auf dieser Website und schützt Sie so vor Phishing.",
+        name: "Name des Passkeys (z. B. „Mein Smartphone“)",
+        nameMissing: "Der Name fehlt oder ist zu lang. Geben Sie einen kurzen Namen ein.",
         addFailed:
-            "Das hat nicht geklappt. Versuchen Sie es noch einmal; jeder lässt sich nur einmal hinzufügen.",
-        added: "Er ist hinzugefügt. Ab jetzt können Sie sich mit ihm und Ihrem Passwort anmelden.",
-        removed: "Er ist entfernt.",
-        orPasskey: "Lieber einen Passkey oder Sicherheitsschlüssel benutzen",
-        needsScript: "Passkeys brauchen JavaScript, und das ist in diesem Browser aus.",
+            "Der Passkey konnte nicht hinzugefügt werden. Prüfen Sie, ob er bereits registriert ist, und versuchen Sie es erneut.",
+        added:
+            "Der Passkey wurde hinzugefügt. Sie können ihn jetzt bei der Anmeldung zusätzlich zum Passwort verwenden.",
+        removed: "Der Passkey wurde entfernt.",
+        orPasskey: "Stattdessen Passkey oder Sicherheitsschlüssel verwenden",
+        needsScript: "Aktivieren Sie JavaScript in Ihrem Browser, um einen Passkey zu verwenden.",
         notHere:
-            "An der Adresse dieses Servers gehen keine Passkeys: Browser wollen eine mit Namen, die mit https beginnt."
+            "Passkeys sind auf diesem Server nicht verfügbar. Dafür ist eine HTTPS-Adresse mit Domainnamen erforderlich."
     )
 
     private static let chinese = PasskeyWords(
         passkeys: "您的通行密钥和安全密钥：",
         use: "使用通行密钥或安全密钥",
-        useFailed: "操作未成功。请重试，或使用其他方式。",
+        useFailed: "无法验证通行密钥。请重试，或使用其他验证方式。",
         add: "添加通行密钥或安全密钥",
-        whatHappens: "浏览器会请您使用安全密钥、手机，或此设备的解锁方式。在这里创建的密钥只对本地址有效，别人无法将其骗走。",
-        name: "您怎么称呼它？例如：我的手机",
-        nameMissing: "请为它取一个名称，最多 100 个字母。",
-        addFailed: "操作未成功。请重试；每个密钥只能添加一次。",
-        added: "已添加。从现在起，您可以用它和密码一起登录。",
-        removed: "已移除。",
+        whatHappens: "浏览器将提示您使用指纹、面容、屏幕锁定、手机或安全密钥。通行密钥仅对本网站有效，可防范网络钓鱼。",
+        name: "通行密钥名称（例如“我的手机”）",
+        nameMissing: "名称为空或过长，请输入简短的名称。",
+        addFailed: "无法添加通行密钥。请确认此前未添加过该密钥，然后重试。",
+        added: "已添加通行密钥。今后登录时，输入密码后即可用它完成验证。",
+        removed: "已移除通行密钥。",
         orPasskey: "改用通行密钥或安全密钥",
-        needsScript: "通行密钥需要 JavaScript，而此浏览器已将其关闭。",
-        notHere: "此服务器的地址无法使用通行密钥：浏览器要求以 https 开头且带有名称的地址。"
+        needsScript: "如需使用通行密钥，请在浏览器中启用 JavaScript。",
+        notHere: "此服务器无法使用通行密钥。通行密钥要求服务器使用带域名的 HTTPS 地址。"
     )
 }

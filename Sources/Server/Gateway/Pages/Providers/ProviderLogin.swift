@@ -60,7 +60,7 @@ extension Endpoint {
         work: .page { call in
             let fields = try OAuthFields(call.request.queryItems)
             let login = try call.loginUnderWay(fields["login"])
-            guard let text = fields["problem"], let problem = ProviderProblem(rawValue: text) else {
+            guard let text = fields["error"], let problem = ProviderProblem(rawValue: text) else {
                 return try await call.nextPage(of: login)
             }
             let provider = call.gateway.providers[fields["provider"] ?? ""]?.provider
@@ -94,7 +94,7 @@ enum ProviderProblem: String, Sendable {
 extension Call {
     func provider() throws(PageProblem) -> OpenIDClient {
         guard let client = gateway.providers[path("provider")] else {
-            throw .badRequest("There is no such provider")
+            throw .badRequest("Unknown OIDC provider")
         }
         return client
     }
@@ -209,7 +209,7 @@ extension Call {
     ) -> HTTPResponse {
         let sealed = form(of: login).sealed
         var address = (settings.oauth?.issuer ?? "") + "continue?login=" + sealed
-        if let problem { address += "&problem=\(problem.rawValue)&provider=\(client.provider.id)" }
+        if let problem { address += "&error=\(problem.rawValue)&provider=\(client.provider.id)" }
         return Page.redirect(to: address)
     }
 }

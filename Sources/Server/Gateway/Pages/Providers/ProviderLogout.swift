@@ -20,7 +20,7 @@ extension Endpoint {
         work: .oauth { call in
             let token = try OAuthFields(call.request.formItems).need("logout_token")
             guard let client = call.gateway.providers[call.path("provider")] else {
-                throw OAuthRefusal(.invalidRequest, "There is no such provider")
+                throw OAuthRefusal(.invalidRequest, "Unknown OIDC provider")
             }
             // All people of a provider come from one address: only what is no word of a logout counts.
             let address = call.request.remoteAddress.network.description
@@ -31,8 +31,10 @@ extension Endpoint {
                     ProviderFailure(client.provider.id, error),
                     call.request.template
                 )
-                if case .unavailable = error { throw MatrixError.unavailable("try again") }
-                throw OAuthRefusal(.invalidRequest, "The token is no word of a logout")
+                if case .unavailable = error {
+                    throw MatrixError.unavailable("The OIDC provider is unreachable. Retry later.")
+                }
+                throw OAuthRefusal(.invalidRequest, "logout_token is not a valid logout token")
             }
             call.gateway.giveBack([Gateway.Cost(.unknownToken, address)])
             try await call.gateway.end(logout, at: client.provider)

@@ -81,7 +81,7 @@ struct ForeignAccountSection: Sendable {
             rows.isEmpty
             ? ""
             : """
-            <h2 id="elsewhere">\(words.elsewhere)</h2>
+            <h2 id="linked-accounts">\(words.elsewhere)</h2>
             <p>\(words.why)</p>
             <ul>\(HTML(joining: rows))</ul>
             """

@@ -25,63 +25,67 @@ struct ProviderWords: Sendable {
     }
 
     private static let english = ProviderWords(
-        logIn: "Log in with %",
-        unavailable: "% does not answer at the moment. Log in another way, or try again later.",
+        logIn: "Sign in with %",
+        unavailable: "% is currently unavailable. Try again later, or sign in another way.",
         refused:
-            "What % answered proves nothing. Try again; if that does not help, tell your administrator.",
-        declined: "% did not log you in.",
+            "The response from % could not be verified. Try again. If the problem persists, contact your administrator.",
+        declined: "Sign-in with % was cancelled or denied.",
         taken:
-            "There is an account of your name here already. If it is yours, log in with its password and link % under “My account”. Your administrator can link them as well.",
+            "An account with your username already exists. If it is yours, sign in with its password and link % in “My account”. Your administrator can also link the accounts.",
         unknown:
-            "No account here is linked with %. If you have one, log in with its password and link it under “My account”. Else ask your administrator for one.",
-        linked: "This account at % opens another account here already.",
-        otherWay: "Log in another way",
+            "Your % account is not linked to an account on this server. If you have an account here, sign in with its password and add the link in “My account”. Otherwise, ask your administrator for an account.",
+        linked: "This % account is already linked to another account on this server.",
+        otherWay: "Sign in another way",
         toAccount: "Back to My account",
-        elsewhere: "Accounts elsewhere",
-        why: "You can log in with an account that you have elsewhere.",
+        elsewhere: "Linked accounts",
+        why: "Link an external account to sign in with single sign-on (SSO).",
         link: "Link %",
         unlink: "Unlink %",
-        unlinked: "That account no longer logs you in here.",
-        passwordFirst: "Choose a password first, or nothing would let you in any more."
+        unlinked: "The external account has been unlinked. You can no longer use it to sign in.",
+        passwordFirst:
+            "Set a password first. This linked account is currently your only way to sign in."
     )
 
     private static let german = ProviderWords(
         logIn: "Mit % anmelden",
         unavailable:
-            "% antwortet gerade nicht. Melden Sie sich anders an, oder versuchen Sie es später noch einmal.",
+            "% ist zurzeit nicht erreichbar. Versuchen Sie es später erneut oder wählen Sie eine andere Anmeldemethode.",
         refused:
-            "Was % geantwortet hat, beweist nichts. Versuchen Sie es noch einmal; hilft das nicht, wenden Sie sich an Ihre Verwaltung.",
-        declined: "% hat Sie nicht angemeldet.",
+            "Die Antwort von % konnte nicht überprüft werden. Versuchen Sie es erneut. Wenn das Problem weiterhin besteht, wenden Sie sich an Ihren Administrator.",
+        declined: "Die Anmeldung mit % wurde abgebrochen oder abgelehnt.",
         taken:
-            "Ein Konto mit Ihrem Namen gibt es hier schon. Ist es Ihres, melden Sie sich mit seinem Passwort an und verknüpfen Sie % unter „Mein Konto“. Auch Ihre Verwaltung kann beide verknüpfen.",
+            "Ein Konto mit Ihrem Benutzernamen existiert bereits. Wenn es Ihnen gehört, melden Sie sich mit dem Passwort an und verknüpfen Sie % unter „Mein Konto“. Auch Ihr Administrator kann die Konten verknüpfen.",
         unknown:
-            "Mit % ist hier kein Konto verknüpft. Haben Sie eines, melden Sie sich mit seinem Passwort an und verknüpfen Sie es unter „Mein Konto“. Sonst bitten Sie Ihre Verwaltung um eines.",
-        linked: "Dieses Konto bei % öffnet hier schon ein anderes.",
-        otherWay: "Anders anmelden",
-        toAccount: "Zurück zu Mein Konto",
-        elsewhere: "Konten anderswo",
-        why: "Sie können sich mit einem Konto anmelden, das Sie anderswo haben.",
+            "Ihr Konto bei % ist mit keinem Konto auf diesem Server verknüpft. Wenn Sie hier ein Konto haben, melden Sie sich mit dem Passwort an und verknüpfen Sie die Konten unter „Mein Konto“. Andernfalls wenden Sie sich an Ihren Administrator.",
+        linked:
+            "Dieses Konto bei % ist bereits mit einem anderen Konto auf diesem Server verknüpft.",
+        otherWay: "Andere Anmeldemethode wählen",
+        toAccount: "Zurück zu „Mein Konto“",
+        elsewhere: "Verknüpfte Konten",
+        why: "Verknüpfen Sie ein externes Konto, um sich per Single Sign-on (SSO) anzumelden.",
         link: "% verknüpfen",
-        unlink: "% trennen",
-        unlinked: "Jenes Konto meldet Sie hier nicht mehr an.",
-        passwordFirst: "Wählen Sie erst ein Passwort, sonst käme niemand mehr hinein."
+        unlink: "Verknüpfung mit % aufheben",
+        unlinked:
+            "Die Verknüpfung wurde aufgehoben. Sie können sich mit dem externen Konto nicht mehr anmelden.",
+        passwordFirst:
+            "Legen Sie zuerst ein Passwort fest. Das verknüpfte Konto ist derzeit Ihre einzige Anmeldemethode."
     )
 
     private static let chinese = ProviderWords(
         logIn: "使用 % 登录",
-        unavailable: "% 目前没有响应。请用其他方式登录，或稍后再试。",
-        refused: "% 的答复无法证明您的身份。请重试；如果仍然不行，请联系管理员。",
-        declined: "% 没有让您登录。",
-        taken: "这里已经有一个与您同名的账户。如果它是您的，请用它的密码登录，然后在“我的账户”中关联 %。管理员也可以为您关联。",
-        unknown: "这里没有与 % 关联的账户。如果您已有账户，请用密码登录，然后在“我的账户”中关联；否则请向管理员申请。",
-        linked: "您在 % 的账户已经关联了这里的另一个账户。",
-        otherWay: "用其他方式登录",
-        toAccount: "返回我的账户",
-        elsewhere: "其他地方的账户",
-        why: "您可以用其他地方的账户登录。",
+        unavailable: "% 暂时不可用。请稍后重试，或使用其他方式登录。",
+        refused: "无法验证 % 的响应，请重试。如果问题仍然存在，请联系管理员。",
+        declined: "通过 % 登录的请求已取消或被拒绝。",
+        taken: "已存在同名账户。如果该账户属于您，请使用密码登录，然后在“我的账户”中关联 %。您也可以请管理员关联。",
+        unknown: "您的 % 账户尚未关联此服务器上的账户。如果您已有账户，请使用密码登录，然后在“我的账户”中关联；否则请联系管理员开通账户。",
+        linked: "此 % 账户已关联此服务器上的其他账户。",
+        otherWay: "使用其他方式登录",
+        toAccount: "返回“我的账户”",
+        elsewhere: "关联账户",
+        why: "关联外部账户后，即可使用单点登录（SSO）。",
         link: "关联 %",
         unlink: "取消关联 %",
-        unlinked: "该账户不能再在这里登录。",
-        passwordFirst: "请先设置密码，否则您将无法登录。"
+        unlinked: "已取消关联，您无法再使用该外部账户登录。",
+        passwordFirst: "请先设置密码。此关联账户是您目前唯一的登录方式。"
     )
 }

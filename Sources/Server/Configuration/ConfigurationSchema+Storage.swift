@@ -1,0 +1,195 @@
+extension ConfigurationSchema {
+    static let data = Section(
+        name: "data",
+        documentation: "The location of this node's data. The data is always encrypted at rest.",
+        settings: [
+            .text(
+                "data.directory",
+                \.data.directory,
+                "The data directory, which contains the databases and the uploaded media."
+            )
+        ]
+    )
+
+    static let keys = Section(
+        name: "keys",
+        documentation: """
+            Encryption at rest. The root key is a 32-byte key that protects all other keys of
+            this node. Keep a copy of the root key in a safe place on another machine. If you
+            lose the root key, the data directory cannot be decrypted.
+            """,
+        settings: [
+            .choice(
+                "keys.provider",
+                \.keys.provider,
+                """
+                The source of the root key. The source must supply 64 hexadecimal digits, base64
+                or 32 raw bytes.
+                  file: The file in `path`.
+                  exec: The standard output of `command`, such as a secret manager's client.
+                  env: The environment variable named in `variable`.
+                """
+            ),
+            .text(
+                "keys.path",
+                \.keys.path,
+                """
+                The root key file, if `provider` is file. The file must be accessible only to its
+                owner (mode 0600).
+                """
+            ),
+            .texts(
+                "keys.command",
+                \.keys.command,
+                """
+                The program that prints the root key, followed by its arguments, if `provider` is
+                exec. The server runs the program directly, without a shell.
+                """
+            ),
+            .text(
+                "keys.variable",
+                \.keys.variable,
+                """
+                The name of the environment variable that contains the root key, if `provider` is
+                env.
+                """
+            ),
+            .flag(
+                "keys.require_separate_root_key",
+                \.keys.requireSeparateRootKey,
+                """
+                Refuses to start (E-KEY-SAME-FILESYSTEM) if the root key file is on the same file
+                system as the data directory. In that case, a stolen disk would contain both the
+                data and its key. With false, the server only logs a warning.
+                """
+            ),
+            .integer(
+                "keys.rotation_days",
+                \.keys.rotationDays,
+                1...365,
+                """
+                The interval at which the node automatically creates a new data key for file
+                encryption. Rotation requires no restart and does not change the root key.
+                """
+            ),
+        ]
+    )
+
+    static let partitions = Section(
+        name: "partitions",
+        documentation: """
+            Users and rooms are distributed across partitions (shards). Each partition has its
+            own ordered log and, in a cluster, its own leader.
+            """,
+        settings: [
+            .integer(
+                "partitions.count",
+                \.partitions.count,
+                1...4_095,
+                """
+                The number of partitions for users and rooms. You cannot change the number after
+                the data directory has been created.
+                """
+            )
+        ]
+    )
+
+    static let media = Section(
+        name: "media",
+        documentation:
+            "Uploaded files (the Matrix content repository). Every node stores every file.",
+        settings: [
+            .bytes(
+                "media.max_upload_bytes",
+                \.media.uploadBytes,
+                1 << 20...1 << 40,
+                """
+                The maximum size of one uploaded file. A larger upload fails with HTTP 413
+                (M_TOO_LARGE).
+                """
+            ),
+            .bytes(
+                "media.max_bytes_per_user",
+                \.media.bytesPerUser,
+                1 << 20...1 << 50,
+                """
+                The storage quota of each user. The quota also limits the number of files: one
+                file for each 64 KiB of quota, but at least 100 files. An upload that exceeds the
+                quota fails with HTTP 403 (M_USER_LIMIT_EXCEEDED).
+                """
+            ),
+            .bytes(
+                "media.max_total_bytes",
+                \.media.bytes,
+                1 << 20...1 << 60,
+                """
+                The maximum total size of the files of all users. When this limit is reached,
+                uploads fail with HTTP 503.
+                """
+            ),
+            .integer(
+                "media.retention_days",
+                \.media.keepDays,
+                0...36_500,
+                """
+                The age at which uploaded files are deleted. With 0, files are kept indefinitely.
+                The current avatars of users and rooms are never deleted. All other files are
+                deleted even if messages still refer to them, including files in encrypted rooms.
+                """
+            ),
+        ]
+    )
+
+    static let storage = Section(
+        name: "storage",
+        documentation: "Memory use of the databases, and protection against a full disk.",
+        settings: [
+            .bytes(
+                "storage.cache_bytes",
+                \.storage.cacheBytes,
+                1 << 20...1 << 40,
+                "The size of the in-memory cache for database blocks that were read from disk."
+            ),
+            .bytes(
+                "storage.log_write_buffer_bytes",
+                \.storage.logWriteBufferBytes,
+                1 << 20...1 << 34,
+                """
+                The size of the in-memory write buffer of the database that stores the Raft log. A
+                full buffer is flushed to a table file. The size does not affect durability.
+                """
+            ),
+            .bytes(
+                "storage.state_write_buffer_bytes",
+                \.storage.stateWriteBufferBytes,
+                1 << 20...1 << 34,
+                """
+                The size of the in-memory write buffer of the state store, which contains the
+                current state that is derived from the Raft log. The size does not affect
+                durability.
+                """
+            ),
+            .bytes(
+                "storage.reserve_low_bytes",
+                \.storage.reserveLowBytes,
+                0...1 << 44,
+                """
+                When the file system of the data directory has less free space than this, the node
+                rejects most writes with HTTP 503. Reads continue to work, and so do writes that
+                remove content or revoke access, such as redactions and logouts. Writes resume
+                automatically when enough space is free. 0 disables this threshold.
+                """
+            ),
+            .bytes(
+                "storage.reserve_critical_bytes",
+                \.storage.reserveCriticalBytes,
+                0...1 << 44,
+                """
+                When less space than this is free, the node also rejects the writes that
+                `reserve_low_bytes` still allows. The value must not exceed `reserve_low_bytes`. 0
+                disables this threshold.
+                """
+            ),
+        ]
+    )
+}

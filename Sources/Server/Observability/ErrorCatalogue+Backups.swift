@@ -1,0 +1,136 @@
+extension ErrorCatalogue {
+    /// Errors about backups, snapshots and restores.
+    static let backups: [Entry] = [
+        Entry(
+            "E-BACKUP-TARGET",
+            "The backup target cannot be used",
+            """
+            The target is unreachable, full or read-only, belongs to another cluster or recovery \
+            key, or contains newer data than this server. The message gives the reason. Users are \
+            not affected, but new data is not backed up to this target.
+            """,
+            """
+            Run `warbler backup status` to see the error and the latest time that can be \
+            restored. If the target is unreachable, full or read-only, correct the problem; the \
+            backup resumes automatically. If the target contains newer data than the server, \
+            restore from it (Specs/HowTo/DisasterRecovery.md). Otherwise, run \
+            `warbler backup start TARGET` with an empty target. See Specs/HowTo/BackUp.md.
+            """
+        ),
+        Entry(
+            "E-BACKUP-DRILL",
+            "A restore drill failed",
+            """
+            A restore drill is a test restore of a backup. The drill found that the backup is \
+            unreadable, corrupt or incomplete, or that it differs from the data on the server. \
+            The message gives the reason. A real restore from this backup would probably fail \
+            too.
+            """,
+            """
+            Run `warbler backup status` for details, and check the storage of the target. If the \
+            target was only unreachable, run `warbler backup drill` again. Otherwise, start a new \
+            backup with `warbler backup start NEW-TARGET`, and test it with \
+            `warbler backup drill NEW-TARGET`. Keep the old backup, because it may still restore \
+            to an earlier time. See Specs/HowTo/BackUp.md.
+            """
+        ),
+        Entry(
+            "E-SNAPSHOT-WRITE",
+            "The snapshot cannot be written",
+            """
+            The output file already exists, or its directory is missing, full or not writable. \
+            The server writes the file, so the user that runs the server needs write permission. \
+            No partial file remains.
+            """,
+            """
+            Run `warbler snapshot export FILE` with a new file name, in a directory that has \
+            enough space and that the server can write to.
+            """
+        ),
+        Entry(
+            "E-SNAPSHOT-BEHIND",
+            "This node is not up to date",
+            """
+            A snapshot must contain every acknowledged write. This node may lack recent log \
+            entries and cannot fetch them from the other nodes.
+            """,
+            """
+            Run `warbler snapshot export FILE` on another node. To find out why this node is \
+            behind, run `warbler cluster status`.
+            """
+        ),
+        Entry(
+            "E-SNAPSHOT-READ",
+            "The snapshot or backup cannot be read",
+            exit: 78,
+            """
+            The snapshot file or backup target is missing, unreachable, truncated or corrupt, or \
+            it is not a Warbler backup. The message gives the reason. The exit status is 64 if no \
+            backup location is known, and 74 after an I/O error.
+            """,
+            """
+            If the backup has moved, specify its location: \
+            `Deploy/run --restore RECOVERY-FILE --from SOURCE`. Check a snapshot with \
+            `warbler snapshot check FILE`, or a backup with `warbler backup verify`. If it is \
+            corrupt, use another copy. See Specs/HowTo/DisasterRecovery.md.
+            """
+        ),
+        Entry(
+            "E-SNAPSHOT-KEY",
+            "The recovery key is missing or does not match",
+            exit: 78,
+            """
+            The recovery file cannot be read or contains no recovery key, or the snapshot or \
+            backup was encrypted for another recovery key. In the last case, the message shows \
+            the fingerprint of the required key.
+            """,
+            """
+            Use the recovery file that `warbler backup start` or `warbler snapshot export` \
+            created; its default name is warbler-recovery.txt. If you have the key on paper, type \
+            its 14 groups of four characters into a text file. Case and spaces are ignored. A \
+            backup cannot be decrypted without its recovery key.
+            """
+        ),
+        Entry(
+            "E-RESTORE-TIME",
+            "The requested restore time is invalid",
+            exit: 64,
+            """
+            The time has the wrong format, is before the creation of the server, or is after the \
+            last write in the backup. This code is also reported if `--restore-keys-as-of` is \
+            used with a snapshot file, which does not support that option.
+            """,
+            """
+            Give the time in UTC, for example `--to '2026-12-24 17:30'`. `warbler backup verify` \
+            shows the latest time that can be restored. To restore to the latest time, omit \
+            `--to`. See Specs/HowTo/DisasterRecovery.md.
+            """
+        ),
+        Entry(
+            "E-RESTORE-DATA",
+            "The data directory for the restore is not empty",
+            exit: 78,
+            """
+            A backup can be restored only into an empty data directory, so that a restore never \
+            overwrites existing data. No data was changed.
+            """,
+            """
+            If the directory contains a restore that has just completed, start the node with \
+            `Deploy/run`. Otherwise, restore into another directory with \
+            `Deploy/run --restore RECOVERY-FILE --data NEW-DIR`. If you no longer need the \
+            existing data, configuration and root key, you can delete them with \
+            `Deploy/run --uninstall --purge`.
+            """
+        ),
+        Entry(
+            "E-RESTORE-INTERRUPTED",
+            "A restore was interrupted",
+            exit: 78,
+            "The data directory contains only part of a backup, so the node cannot start.",
+            """
+            Run the same `Deploy/run --restore RECOVERY-FILE` command again. It deletes the \
+            partial data and restarts the restore.
+            """
+        ),
+    ]
+}

@@ -1,0 +1,149 @@
+extension ErrorCatalogue {
+    /// Errors about quorum, cluster membership and joining a cluster.
+    static let cluster: [Entry] = [
+        Entry(
+            "E-CLUSTER-QUORUM",
+            "The cluster has no quorum, or the operation would cause it to lose quorum",
+            """
+            Every write and every membership change needs a quorum, which is a majority of the \
+            voting nodes. A node that cannot reach a quorum rejects client requests until the \
+            quorum returns. Cluster commands also report this code if the nodes that are \
+            currently running do not allow the operation; the message gives the reason.
+            """,
+            """
+            Run `warbler cluster status`. Start the nodes that are down, and check that the nodes \
+            can reach each other on the cluster port (8449 by default). Service resumes \
+            automatically. If the address of a node has changed, run \
+            `warbler cluster address HOST` on that node. If a majority of the nodes is \
+            permanently lost, run `warbler cluster recover` on a remaining node. See \
+            Specs/HowTo/RecoverFromQuorumLoss.md.
+            """
+        ),
+        Entry(
+            "E-CLUSTER-VOTER",
+            "The only voting node has lost data",
+            exit: 74,
+            """
+            In a two-node cluster, one node votes and the other node only keeps a copy. This node \
+            is the voter, and its log is truncated or was rolled back. Failover is not automatic, \
+            because the other node cannot verify that it has the latest writes.
+            """,
+            """
+            On the other node, run `warbler cluster recover` to see up to which time its data is \
+            complete. Then run `warbler cluster recover --yes` there. After the recovery, delete \
+            the data on this machine with `Deploy/run --uninstall --purge`, and add the machine \
+            again with `warbler cluster add NAME`. See Specs/HowTo/RecoverFromQuorumLoss.md.
+            """
+        ),
+        Entry(
+            "E-CLUSTER-MEDIA",
+            "Media files are not yet replicated to the other nodes",
+            """
+            The node that you want to stop or remove may have the only copy of some uploaded \
+            files. This is normal shortly after a node has joined, because a new node receives \
+            the log first and the media files afterwards.
+            """,
+            """
+            Run `warbler cluster status` to see how many files each node lacks, and try again \
+            when no files are missing. Start any node that is down, and free space on any full \
+            disk. If the node to be removed will never start again, run \
+            `warbler cluster remove NAME --force`; files that exist only on that node are lost.
+            """
+        ),
+        Entry(
+            "E-CLUSTER-ADDRESS",
+            "The cluster address of a node is unknown or invalid",
+            """
+            Each node needs an address at which the other nodes can reach it. This machine has \
+            several addresses or only a loopback address, or the address or node name that you \
+            gave cannot be used. The message gives the reason.
+            """,
+            """
+            When you add the first node, specify the address of the existing node: \
+            `warbler cluster add NAME --address HOST`. To change the address of a cluster member, \
+            run `warbler cluster address HOST` on that member. See \
+            Specs/HowTo/AddOrRemoveNodes.md.
+            """
+        ),
+        Entry(
+            "E-JOIN-TOKEN",
+            "The join token is malformed",
+            exit: 64,
+            """
+            The value of `--join` is not a valid join token. It was probably truncated or changed \
+            when it was copied.
+            """,
+            "Copy the complete command that `warbler cluster add NAME` printed, and run it again."
+        ),
+        Entry(
+            "E-JOIN-ADDRESS",
+            "The address of the joining node is invalid",
+            exit: 64,
+            """
+            The address at which the other nodes should reach this machine must be a host name, \
+            an IPv4 address or an IPv6 address, with an optional port.
+            """,
+            """
+            Correct the address in `Deploy/run --join TOKEN --address HOST`. If you omit \
+            `--address`, the cluster uses the address from which this machine connects.
+            """
+        ),
+        Entry(
+            "E-JOIN-DATA",
+            "The data directory of the joining node is not empty",
+            exit: 78,
+            """
+            A node can join a cluster only with an empty data directory. This directory contains \
+            the data of a standalone server, of another cluster, or of a cluster that was later \
+            restored or recovered without this node. No data was changed.
+            """,
+            """
+            Add `--data DIR` to the join command to use another directory. If you no longer need \
+            the existing data, delete it with `Deploy/run --uninstall --purge`, which also \
+            deletes the configuration and the root key. Then run the join command again.
+            """
+        ),
+        Entry(
+            "E-JOIN-UNREACHABLE",
+            "The cluster cannot be reached",
+            exit: 75,
+            """
+            The joining node could not connect to the cluster member at the address in the join \
+            token, or the server at that address is not the member that created the token.
+            """,
+            """
+            Run `warbler status` on the member to check that it is running. Check that the \
+            firewall allows connections to the address and port in the message. If the address is \
+            wrong, run `warbler cluster address HOST` on the member, and create a new token with \
+            `warbler cluster add NAME`.
+            """
+        ),
+        Entry(
+            "E-JOIN-REFUSED",
+            "The cluster rejected the join request",
+            exit: 77,
+            """
+            The join token is already used, revoked or expired. This code is also reported if the \
+            cluster has no leader or cannot connect back to this machine. The message gives the \
+            reason. A join token is valid for one node and for 24 hours. If the cause is \
+            temporary, the exit status is 75 instead of 77.
+            """,
+            """
+            If the token is no longer valid, create a new one with `warbler cluster add NAME` on \
+            a member. If the cluster cannot connect to this machine, open the port that the \
+            message names, or add `--address HOST` to the join command. Otherwise, run \
+            `warbler cluster status` on a member. See Specs/HowTo/AddOrRemoveNodes.md.
+            """
+        ),
+        Entry(
+            "E-JOIN-INTERRUPTED",
+            "An attempt to join a cluster was interrupted",
+            exit: 78,
+            "The data directory is only partly initialised, so the node cannot start.",
+            """
+            Run the same `Deploy/run --join TOKEN` command again to complete the join. This works \
+            even if the token has expired since the first attempt.
+            """
+        ),
+    ]
+}

@@ -1,0 +1,209 @@
+extension ErrorCatalogue {
+    /// Errors about the start of a node, its data directory and its clock.
+    static let node: [Entry] = [
+        Entry(
+            "E-NODE-LOCKED",
+            "The data directory is in use",
+            exit: 75,
+            """
+            Another process has locked the data directory, or the lock file cannot be opened. \
+            Only one `warblerd` can use a data directory at a time. `warbler log accept-loss` \
+            also reports this code while the node is running.
+            """,
+            """
+            Stop the running node with `Deploy/run --stop` and try again. If no node is running, \
+            check that the current user can write to the data directory. To run a second node on \
+            this machine, give it its own data directory.
+            """
+        ),
+        Entry(
+            "E-NODE-EMPTY",
+            "A data directory that was in use is now empty",
+            exit: 78,
+            """
+            The node has used this data directory before, but the directory now contains no data. \
+            Usually its disk is not mounted. The node does not start, because it would create a \
+            new server without any accounts or rooms.
+            """,
+            """
+            Mount the disk and run `Deploy/run`. If the data is lost, replace the node \
+            (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
+            (Specs/HowTo/DisasterRecovery.md). To create a new, empty server deliberately, delete \
+            the .folders file that the message names.
+            """
+        ),
+        Entry(
+            "E-NODE-NAME",
+            "The server name does not match the data directory",
+            exit: 78,
+            """
+            `server.name` differs from the name with which the data directory was created, or the \
+            file `identity`, which stores that name, is missing or corrupt. The server name is \
+            part of every user ID and cannot be changed.
+            """,
+            """
+            Set `server.name` to the original name, which the message shows. If the file \
+            `identity` is missing or corrupt, restore it from a copy of the data directory. To \
+            use another name, create a new server in new directories (Specs/HowTo/Install.md).
+            """
+        ),
+        Entry(
+            "E-NODE-PARTITIONS",
+            "The partition count does not match the data directory",
+            exit: 78,
+            """
+            `partitions.count` differs from the value with which the data directory was created. \
+            Rooms and accounts are distributed over the partitions, so the count cannot be \
+            changed after the first start.
+            """,
+            """
+            Run `warbler config set FILE partitions.count=N`, where FILE is the configuration \
+            file and N is the original count from the message. Then start the node.
+            """
+        ),
+        Entry(
+            "E-NODE-BENCH",
+            "Benchmark data and production data cannot be mixed",
+            exit: 78,
+            """
+            The data directory or backup was created in a different mode from the one in which \
+            `warblerd` is running. Data that was written with `--bench` may be unencrypted, so a \
+            normal start rejects it. A benchmark run also rejects normal data.
+            """,
+            """
+            Start `warblerd` in the mode that created the data, or use an empty data directory: \
+            `Deploy/run --data DIR`.
+            """
+        ),
+        Entry(
+            "E-NODE-VERSION",
+            "This release does not support the data format",
+            exit: 78,
+            """
+            The data directory was written by a release of Warbler whose format this release \
+            cannot read. Usually the node was downgraded. The message names the format or the log \
+            entry.
+            """,
+            """
+            Check the installed release with `warblerd --version`. Install the release that last \
+            ran on this data directory, and start the node. See Specs/HowTo/Upgrade.md.
+            """
+        ),
+        Entry(
+            "E-NODE-REMOVED",
+            "This node was removed from the cluster",
+            exit: 78,
+            """
+            An administrator removed this node with `warbler cluster remove`. The node has \
+            destroyed its key rings, so its data directory can no longer be decrypted.
+            """,
+            """
+            No action is needed if the removal was intended. To add the machine again, run \
+            `warbler cluster add NAME` on a cluster member, and run the printed command on this \
+            machine. Joining deletes the old data. See Specs/HowTo/AddOrRemoveNodes.md.
+            """
+        ),
+        Entry(
+            "E-NODE-PEERS",
+            "The list of cluster members cannot be read",
+            exit: 78,
+            """
+            The file `peers` in the data directory lists the nodes of the cluster and their \
+            addresses. The file is corrupt or was written by an incompatible release. No data was \
+            changed.
+            """,
+            """
+            Restore the file from a copy of this node's data directory. If you have no copy, run \
+            `warbler cluster remove NAME` on another node, and add this machine again with an \
+            empty data directory. See Specs/HowTo/ReplaceFailedNode.md.
+            """
+        ),
+        Entry(
+            "E-NODE-REPLAY",
+            "The node is still starting",
+            """
+            The node is opening its databases and replaying recent log entries. It rejects client \
+            requests and most commands until the replay is complete.
+            """,
+            """
+            Wait and try again. `warbler status` and the metric \
+            `warbler_replay_entries_remaining` show the progress. If the status shows \
+            `no_quorum`, see `warbler explain E-CLUSTER-QUORUM`.
+            """
+        ),
+        Entry(
+            "E-NODE-STALLED",
+            "The watchdog stopped an unresponsive node",
+            exit: 74,
+            """
+            The thread that runs all partitions made no progress for 20 seconds. The node \
+            stopped, and the other nodes take over its partitions. The log message names the \
+            internal command that was running and the account that sent it.
+            """,
+            """
+            Start the node with `Deploy/run`. If the log message names an account, lock it with \
+            `warbler user lock NAME` and report the message as a bug. If it names no command, \
+            check `dmesg` for disk errors.
+            """
+        ),
+        Entry(
+            "E-NODE-ROLLBACK",
+            "The data directory was rolled back to an older copy",
+            exit: 74,
+            """
+            Another node has seen a newer state of this node than the data directory contains. \
+            Either the directory was restored from an old copy, such as a virtual machine \
+            snapshot, or a second process is running on a copy of it. The node may have lost \
+            writes that it acknowledged, so its next start discards the local data and fetches it \
+            from the other nodes.
+            """,
+            """
+            Stop any second process that runs on a copy of the data directory. Then start this \
+            node with `Deploy/run`. Do not delete any files. If this node was the only voter, the \
+            next start reports E-CLUSTER-VOTER.
+            """
+        ),
+        Entry(
+            "E-NODE-START",
+            "The node failed with an unexpected error",
+            exit: 74,
+            """
+            The node could not start or continue because of an error that has no code of its own. \
+            The message contains the error.
+            """,
+            """
+            Read the log with `Deploy/run --logs`, and start the node with `Deploy/run`. If the \
+            error occurs again, keep a copy of the data directory and report the message as a \
+            bug.
+            """
+        ),
+        Entry(
+            "E-CLOCK-BEHIND-LOG",
+            "The system clock is behind the newest log entry",
+            """
+            The newest log entry has a timestamp in the future. Either the system clock is behind \
+            now, or it was ahead when the entry was written. The node continues to run and events \
+            stay in order, but their timestamps may be wrong.
+            """,
+            """
+            Compare `date -u` with a reliable clock. If the system clock is wrong, synchronise it \
+            with NTP, for example with `timedatectl set-ntp true`. If it is correct, no action is \
+            needed.
+            """
+        ),
+        Entry(
+            "E-CLOCK-SKEW",
+            "The clocks of the nodes differ too much",
+            """
+            The clock of one node differs from the other clocks by more than 500 ms. Nodes reject \
+            timestamps that are that far in the future. A node that detects that its own clock is \
+            wrong uses the time of the majority instead.
+            """,
+            """
+            Run `date -u` on every node to find the wrong clock. Synchronise all clocks with NTP, \
+            for example with `timedatectl set-ntp true`. No restart is needed. See \
+            Specs/Explanation/Clocks.md.
+            """
+        ),
+    ]
+}

@@ -1,0 +1,201 @@
+extension ErrorCatalogue {
+    /// Errors about the Raft log and the disk.
+    static let storage: [Entry] = [
+        Entry(
+            "E-LOG-CORRUPT",
+            "A log entry is corrupt",
+            exit: 74,
+            """
+            An entry in the Raft log failed its integrity check. In a cluster, the node fetches \
+            the entry from another node. A single node continues to serve the partition if it has \
+            already applied the entry; otherwise the partition is unavailable. The node exits \
+            only if it cannot start without the entry, and it changes no data in that case.
+            """,
+            """
+            Check the disk with `dmesg` and `smartctl`. In a cluster, make sure that this node \
+            and a majority of the others are running; the repair is automatic. On a single node, \
+            run `warbler log verify` to list the corrupt entries, and restore a backup with \
+            `Deploy/run --restore RECOVERY-FILE --data NEW-DIR`. If you have no backup, stop the \
+            node and run `warbler log accept-loss`, which lets you discard the entries \
+            permanently. See Specs/HowTo/RepairCorruptLog.md.
+            """
+        ),
+        Entry(
+            "E-LOG-TRUNCATED",
+            "Durable log entries are missing",
+            exit: 74,
+            """
+            The durability watermark (a file that stores how far the Raft log was written to \
+            disk) or the state store shows that log entries existed which are now missing or \
+            different. Typical causes are a disk that lost writes and a partly restored data \
+            directory. In a cluster, the node fetches the entries from another node. A single \
+            node does not start, or does not serve the affected partition. No data was changed.
+            """,
+            """
+            Check the disk with `dmesg` and `smartctl`. In a cluster, the repair is automatic. On \
+            a single node, run `warbler log verify` to list the missing entries, and restore a \
+            backup with `Deploy/run --restore RECOVERY-FILE --data NEW-DIR`. If you have no \
+            backup, stop the node and run `warbler log accept-loss`, which lets you continue \
+            without the entries. See Specs/HowTo/RepairCorruptLog.md.
+            """
+        ),
+        Entry(
+            "E-NODE-WATERMARK",
+            "The durability watermark is missing or corrupt",
+            exit: 74,
+            """
+            The durability watermark is a file that stores how far the Raft log was written to \
+            disk. Without it, the node cannot verify that its log is complete. The log itself may \
+            be intact. No data was changed.
+            """,
+            """
+            Run `warbler log verify` to check the log. To continue with the log as it is, run \
+            `warbler log accept-loss` and confirm the loss IDs that it lists. If you suspect that \
+            entries are missing, restore a backup instead: \
+            `Deploy/run --restore RECOVERY-FILE --data NEW-DIR`. See \
+            Specs/HowTo/RepairCorruptLog.md.
+            """
+        ),
+        Entry(
+            "E-LOG-UNREADABLE",
+            "This release cannot decode stored data",
+            exit: 74,
+            """
+            A log entry or a value in the state store has a format that this release does not \
+            recognise. Either a newer release wrote it, or Warbler has a bug. The affected \
+            partition is unavailable, and its data is unchanged. The node exits only if it cannot \
+            run without that partition.
+            """,
+            """
+            Check the installed release with `warblerd --version`. Install the release that wrote \
+            the data, or a newer one (Specs/HowTo/Upgrade.md). If the node was not downgraded, \
+            keep a copy of the data directory and report the message as a bug.
+            """
+        ),
+        Entry(
+            "E-LOG-UNCONFIRMED",
+            "The data loss was not confirmed",
+            """
+            `warbler log accept-loss` discards log entries only if you confirm each loss by its \
+            ID. An ID was missing or did not match. Some losses can only be accepted together, \
+            and the message lists them. No data was changed.
+            """,
+            """
+            Run `warbler log verify` to list the loss IDs. Then run \
+            `warbler log accept-loss --confirm-loss ID` with all required IDs. The entries are \
+            lost permanently, so restore a backup instead if you have one. See \
+            Specs/HowTo/RepairCorruptLog.md.
+            """
+        ),
+        Entry(
+            "E-LOG-REPLICATED",
+            "Other nodes have copies of the affected log entries",
+            """
+            `warbler log accept-loss` refused to discard entries, because this node belongs to a \
+            cluster and can fetch them from the other nodes. No data was changed.
+            """,
+            """
+            Start this node with `Deploy/run` while a majority of the other nodes is running; the \
+            repair is automatic. If the other nodes are permanently lost, start this node and run \
+            `warbler cluster recover`. See Specs/HowTo/RecoverFromQuorumLoss.md.
+            """
+        ),
+        Entry(
+            "E-LOG-INTACT",
+            "The log is intact",
+            """
+            `warbler log accept-loss` found no corrupt or missing log entries, so there is no \
+            loss to accept. No data was changed.
+            """,
+            "Start the node with `Deploy/run`."
+        ),
+        Entry(
+            "E-DISK-LOW",
+            "Disk space is low",
+            """
+            The free space is below `storage.reserve_low_bytes`. The node rejects most writes \
+            with HTTP status 503, unless another node with free space can take over as leader. \
+            Reads, redactions, logouts and deletions still work. A restore drill or \
+            `warbler cluster recover` also reports this code if it lacks temporary space.
+            """,
+            """
+            Run `df -h`, and free space on the file system that contains the data directory, or \
+            enlarge it. `warbler media purge` deletes uploaded files. Writes resume automatically \
+            when the free space is 20% above the limit.
+            """
+        ),
+        Entry(
+            "E-DISK-CRITICAL",
+            "Disk space is critically low",
+            """
+            The free space is below `storage.reserve_critical_bytes`. The node now also rejects \
+            redactions and logouts with HTTP status 503. Reads still work. The node stops if the \
+            disk becomes completely full.
+            """,
+            """
+            Free space on the file system that contains the data directory immediately, or \
+            enlarge it. `warbler media purge` still works. Do not delete database files manually. \
+            Writes resume automatically when there is enough space.
+            """
+        ),
+        Entry(
+            "E-DISK-FULL",
+            "The disk is full",
+            exit: 74,
+            """
+            A database write failed because the file system has no space left (ENOSPC), and the \
+            node stopped. No acknowledged write was lost.
+            """,
+            """
+            Run `df -h`, and free space on the file system that contains the data directory, or \
+            enlarge it. Do not delete database files manually. Then start the node with \
+            `Deploy/run`.
+            """
+        ),
+        Entry(
+            "E-DISK-IO",
+            "A file operation failed",
+            exit: 74,
+            """
+            The operating system returned an error when Warbler read, wrote or created a file. \
+            The message names the file and the error. Typical causes are wrong permissions, a \
+            read-only file system and a failing disk.
+            """,
+            """
+            Check that the path exists and that the user that runs Warbler can write to it. Check \
+            the disk with `dmesg` and `smartctl`. Then start the node or repeat the command. If \
+            the disk has failed, see Specs/HowTo/ReplaceFailedNode.md.
+            """
+        ),
+        Entry(
+            "E-DISK-STALLED",
+            "The disk is not responding",
+            exit: 74,
+            """
+            A write of the Raft log to disk did not complete within 20 seconds. The node stopped, \
+            and the other nodes take over its partitions. A single node does not stop in this \
+            situation; it continues to wait for the disk.
+            """,
+            """
+            Check the disk with `dmesg` and `smartctl`. For network storage, also check the \
+            connection and the storage server. Then start the node with `Deploy/run`.
+            """
+        ),
+        Entry(
+            "E-DISK-CORRUPT",
+            "A database file is corrupt or missing",
+            exit: 74,
+            """
+            A file of the Raft log or of the state store failed its checksum or does not exist. \
+            The message names the file if it is known.
+            """,
+            """
+            Check the disk with `dmesg` and `smartctl`, and start the node with `Deploy/run`. The \
+            node rebuilds a corrupt state store from the log, and fetches corrupt log entries \
+            from other nodes. If a single node still fails, run `warbler log verify`, and restore \
+            a backup with `Deploy/run --restore RECOVERY-FILE --data NEW-DIR`. See \
+            Specs/HowTo/RepairCorruptLog.md.
+            """
+        ),
+    ]
+}

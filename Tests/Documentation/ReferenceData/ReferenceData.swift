@@ -1,0 +1,88 @@
+import AdminProtocol
+import Configuration
+import Homeserver
+import Observability
+
+/// Prints the settings, error codes, metrics, permissions and roles as one JSON object.
+///
+/// `Tests/Documentation/write-reference` renders the reference pages from this output.
+@main
+enum ReferenceData {
+    static func main() {
+        let data: AdminValue = [
+            "sections": .array(ConfigurationSchema.sections.flatMap(sections)),
+            "errors": .array(ErrorCatalogue.all.map(error)),
+            "metrics": .array(MetricName.all.map(metric)),
+            "permissions": .array(AccessAction.allCases.map(permission)),
+            "roles": .array(Role.allCases.map(role)),
+        ]
+        print(data.json())
+    }
+
+    /// Returns a section and the list sections that follow it in the configuration file.
+    private static func sections(_ section: ConfigurationSchema.Section) -> [AdminValue] {
+        let settings = section.settings.map {
+            setting($0.path, default: $0.show(Configuration()), $0.documentation)
+        }
+        let lists = ConfigurationSchema.lists.filter { $0.follows == section.name }.map { list in
+            let keys = list.keys.indices.map {
+                setting(
+                    "\(list.name).N.\(list.keys[$0])",
+                    default: list.defaultValues[$0],
+                    list.keyDocumentation[$0]
+                )
+            }
+            return self.section(list.name, list.documentation, keys)
+        }
+        return [self.section(section.name, section.documentation, settings)] + lists
+    }
+
+    private static func section(_ name: String, _ text: String, _ keys: [AdminValue]) -> AdminValue
+    {
+        ["name": .string(name), "text": .string(text), "settings": .array(keys)]
+    }
+
+    private static func setting(_ name: String, default value: String, _ text: String) -> AdminValue
+    {
+        ["name": .string(name), "default": .string(value), "text": .string(text)]
+    }
+
+    private static func error(_ entry: ErrorCatalogue.Entry) -> AdminValue {
+        [
+            "name": .string(entry.code), "title": .string(entry.title),
+            "meaning": .string(entry.meaning), "remedy": .string(entry.remedy),
+            "exit_status": entry.exitStatus.map { .string(String($0)) } ?? .null,
+        ]
+    }
+
+    private static func metric(_ metric: MetricName) -> AdminValue {
+        [
+            "name": .string(metric.name), "type": .string(metric.kind.rawValue),
+            "labels": strings(metric.labels), "text": .string(metric.help),
+        ]
+    }
+
+    private static func permission(_ action: AccessAction) -> AdminValue {
+        let grant: AdminValue =
+            switch action.grant {
+            case .anybody: .string("any client")
+            case .accounts: .string("any signed-in user")
+            case .roles(let roles): strings(roles.map(\.name))
+            }
+        return [
+            "name": .string(action.rawValue), "text": .string(action.summary), "grant": grant,
+            "needs_approval": .bool(action.requiresApproval),
+        ]
+    }
+
+    private static func role(_ role: Role) -> AdminValue {
+        [
+            "name": .string(role.name), "text": .string(role.summary),
+            "privileged": .bool(role.isPrivileged), "manages": strings(role.reach.map(\.name)),
+        ]
+    }
+
+    private static func strings(_ values: [String]) -> AdminValue {
+        .array(values.map(AdminValue.string))
+    }
+}

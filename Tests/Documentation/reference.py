@@ -1,0 +1,226 @@
+"""Renders the generated pages of Specs/Reference from the output of the built programs."""
+
+import functools
+import json
+import re
+import subprocess
+import textwrap
+from pathlib import Path
+
+from harness.node import binary
+
+ROOT = Path(__file__).resolve().parents[2]
+DIRECTORY = ROOT / "Specs" / "Reference"
+COMMAND = "Tests/Documentation/write-reference"
+
+
+def output(program, *arguments):
+    # The argument parser wraps its help at the width that COLUMNS names.
+    return subprocess.check_output([program, *arguments], text=True, env={"COLUMNS": "100", "PATH": "/usr/bin:/bin"})
+
+
+@functools.cache
+def data():
+    """Returns the settings, error codes, metrics, permissions and roles that the code defines."""
+    return json.loads(output(binary("reference-data")))
+
+
+@functools.cache
+def command_tree(program):
+    """Returns the argument parser's description of a program and its subcommands."""
+    return json.loads(output(binary(program), "--experimental-dump-help"))["command"]
+
+
+def subcommands(command):
+    return [sub for sub in command.get("subcommands", []) if sub["shouldDisplay"] and sub["commandName"] != "help"]
+
+
+def _descendants(command):
+    yield command
+    for sub in subcommands(command):
+        yield from _descendants(sub)
+
+
+def _inline(text):
+    """Converts help text to one line of Markdown. Code spans stay as they are, and page paths become links."""
+    parts = re.split(r"(`[^`]*`)", " ".join(text.split()))
+    for index in range(0, len(parts), 2):
+        escaped = re.sub(r"[<*]", r"\\\g<0>", parts[index])
+        parts[index] = re.sub(r"\bSpecs/([\w/-]+\.md)", r"[\g<0>](../\1)", escaped)
+    return "".join(parts)
+
+
+def _wrap(text, first="", rest=""):
+    # A wrapped line must not begin with text that Markdown reads as a list item or a heading.
+    line = re.sub(r" (?=(?:[-+>#]|\d+[.)])(?: |$))", "\0", _inline(text))
+    wrapped = textwrap.fill(
+        line, 100, initial_indent=first, subsequent_indent=rest, break_long_words=False, break_on_hyphens=False
+    )
+    return wrapped.replace("\0", " ")
+
+
+def _prose(text):
+    """Converts help text to Markdown blocks. Indented lines are examples or tables, and keep their layout."""
+    blocks = []
+    for index, part in enumerate(re.split(r"((?:^ {2,}.*\n?)+)", text, flags=re.MULTILINE)):
+        if index % 2:
+            blocks.append(f"```text\n{textwrap.dedent(part).rstrip()}\n```")
+        else:
+            blocks += [_wrap(paragraph) for paragraph in re.split(r"\n\s*\n", part) if paragraph.strip()]
+    return blocks
+
+
+def _table(header, rows):
+    lines = [header, ["---"] * len(header), *rows]
+    return "\n".join("| " + " | ".join(cell.replace("|", r"\|") for cell in line) + " |" for line in lines)
+
+
+def _codes(names):
+    return ", ".join(f"`{name}`" for name in names)
+
+
+def _page(title, blocks):
+    notice = f"<!-- {COMMAND} generates this page. Edit the Swift sources instead. -->"
+    return "\n\n".join([f"# {title}", notice, *blocks]) + "\n"
+
+
+def _spelling(argument):
+    value = f"<{argument['valueName']}>"
+    if argument["kind"] == "positional":
+        return value + " ..." * argument["isRepeating"]
+    names = ", ".join(("--" if name["kind"] == "long" else "-") + name["name"] for name in argument["names"])
+    return names if argument["kind"] == "flag" else f"{names} {value}"
+
+
+def _argument(argument):
+    text = f"{argument.get('abstract', '')} {argument.get('discussion', '')}"
+    if values := argument.get("allValues"):
+        text += f" Values: {_codes(values)}."
+    if default := argument.get("defaultValue"):
+        text += f" Default: `{default}`."
+    return _wrap(f"`{_spelling(argument)}`: {text}", "- ", "  ")
+
+
+def _command(command, common):
+    name = " ".join([*command.get("superCommands", []), command["commandName"]])
+    blocks = [f"{'###' if name.count(' ') > 1 else '##'} {name}", *_prose(command.get("abstract", ""))]
+    # Every subcommand inherits these two options.
+    inherited = ("help", "version") if " " in name else ()
+    arguments = [a for a in command.get("arguments", []) if a["shouldDisplay"] and a["valueName"] not in inherited]
+    if not subcommands(command):
+        words = [f"[{_spelling(a)}]" if a["isOptional"] else _spelling(a) for a in arguments if a["valueName"] != "help"]
+        usage = textwrap.fill(
+            " ".join(word.replace(" ", "\0") for word in [name, *words]),
+            100, subsequent_indent="    ", break_on_hyphens=False,
+        )  # fmt: skip
+        blocks.append("```text\n" + usage.replace("\0", " ") + "\n```")
+    blocks += _prose(command.get("discussion", ""))
+    if items := [item for item in map(_argument, arguments) if item not in common]:
+        blocks.append("\n".join(items))
+    if subcommands(command):
+        rows = []
+        for sub in subcommands(command):
+            anchor = f"{name} {sub['commandName']}".replace(" ", "-")
+            rows.append([f"[`{sub['commandName']}`](#{anchor})", _inline(sub["abstract"])])
+        blocks.append(_table(["Subcommand", "Purpose"], rows))
+    return blocks
+
+
+def _cli():
+    status = next(sub for sub in subcommands(command_tree("warbler")) if sub["commandName"] == "status")
+    common = [_argument(a) for a in status["arguments"] if re.match(r"--(socket|config|json)\b", _spelling(a))]
+    blocks = _prose(
+        "This page describes the administration tool `warbler`, the server `warblerd` and the installation script "
+        "`Deploy/run`. Each of them prints the same text when you pass `--help`.\n\n"
+        "Most `warbler` commands accept the following options, which the sections below do not repeat."
+    )
+    blocks.append("\n".join(common))
+    for program in ("warbler", "warblerd"):
+        for command in _descendants(command_tree(program)):
+            blocks += _command(command, common)
+    blocks += ["## Deploy/run", f"```text\n{output(ROOT / 'Deploy' / 'run', '--help').rstrip()}\n```"]
+    return _page("Command-line reference", blocks)
+
+
+def _configuration():
+    blocks = _prose(
+        "This page lists every setting of the configuration file. A name such as `server.name` means the key `name` "
+        "in the section `server`. In a section that is a list, `N` is the position of an entry, starting at 0. "
+        "[Change the configuration](../HowTo/ChangeConfiguration.md) explains how to apply a change."
+    )
+    sections = data()["sections"]
+    blocks.append("Sections:\n" + ",\n".join(f"[`{s['name']}`](#{s['name']})" for s in sections) + ".")
+    for section in sections:
+        blocks += [f"## {section['name']}", *_prose(section["text"])]
+        for setting in section["settings"]:
+            blocks += [f"### {setting['name']}", *_prose(setting["text"]), f"Default: `{setting['default']}`"]
+    return _page("Configuration reference", blocks)
+
+
+def _error_codes():
+    blocks = _prose(
+        "Error codes appear in the server log, in the output of `warbler` and in the response of `/readyz`. "
+        "The command `warbler explain CODE` prints the same text as this page, and needs no running node."
+    )
+    errors = sorted(data()["errors"], key=lambda error: error["name"])
+    rows = [[f"[{error['name']}](#{error['name'].lower()})", _inline(error["title"])] for error in errors]
+    blocks.append(_table(["Code", "Summary"], rows))
+    for error in errors:
+        blocks += [f"## {error['name']}", f"**{_inline(error['title'])}**", *_prose(error["meaning"])]
+        if error["exit_status"]:
+            blocks.append(f"If this error stops `warblerd`, the exit status is {error['exit_status']}.")
+        blocks += ["**Remedy**", *_prose(error["remedy"])]
+    return _page("Error codes", blocks)
+
+
+def _metrics():
+    blocks = _prose(
+        "Each node serves these Prometheus metrics at `/metrics`. A metric is absent while its feature is not in "
+        "use. [Monitor a cluster](../HowTo/Monitor.md) explains how to collect them and which alerts to define."
+    )
+    rows = [[f"`{m['name']}`", m["type"], _codes(m["labels"]), _inline(m["text"])] for m in data()["metrics"]]
+    return _page("Metrics", [*blocks, _table(["Metric", "Type", "Labels", "Description"], sorted(rows))])
+
+
+def _permissions():
+    roles = data()["roles"]
+    privileged = [role["name"] for role in roles if role["privileged"]]
+    administrative = [p for p in data()["permissions"] if isinstance(p["grant"], list)]
+    blocks = _prose(
+        "Warbler uses role-based access control (RBAC). Each account has exactly one role, and each API endpoint "
+        "and each `warbler` command requires one permission. "
+        "[Access control](../Explanation/AccessControl.md) explains the rules, and "
+        "[Manage roles](../HowTo/ManageRoles.md) shows how to assign a role."
+    )
+    blocks += ["## Roles", *_prose(
+        "A role that has a permission to change accounts can use it only on accounts with the roles in the last "
+        "column. It can also assign only those roles."
+    )]  # fmt: skip
+    rows = [[f"`{role['name']}`", _inline(role["text"]), _codes(role["manages"]) or "none"] for role in roles]
+    blocks.append(_table(["Role", "Description", "Manages"], rows))
+    blocks += ["## Administrative permissions", *_prose(
+        "A command that runs on a node, through the local admin socket, has all of these permissions."
+    )]  # fmt: skip
+    rows = [
+        [f"`{p['name']}`", _inline(p["text"]), "yes" if p["needs_approval"] else "no"] for p in administrative
+    ]
+    blocks.append(_table(["Permission", "Description", "Two-person approval"], rows))
+    blocks += ["## Permissions of each role", *_prose(
+        "This table applies to commands that run after `warbler login`. The roles that it omits have no "
+        "administrative permission."
+    )]  # fmt: skip
+    rows = [[f"`{p['name']}`", *("yes" * (role in p["grant"]) for role in privileged)] for p in administrative]
+    blocks.append(_table(["Permission", *privileged], rows))
+    rows = [[f"`{p['name']}`", _inline(p["text"]), p["grant"]] for p in data()["permissions"] if p not in administrative]
+    blocks += ["## Client permissions", _table(["Permission", "Description", "Granted to"], rows)]
+    return _page("Roles and permissions", blocks)
+
+
+#: The function that renders each generated page.
+PAGES = {
+    "CLI.md": _cli,
+    "Configuration.md": _configuration,
+    "ErrorCodes.md": _error_codes,
+    "Metrics.md": _metrics,
+    "Permissions.md": _permissions,
+}

@@ -1,0 +1,68 @@
+"""Runs the shell commands of the tutorials exactly as they are written.
+
+Every `sh` block must succeed. If a `text` block comes next, its lines must appear in the output in the same order.
+In those lines, `…` matches any text.
+"""
+
+import re
+import subprocess
+
+import pytest
+
+import pages
+from harness.checkout import Checkout
+from harness.prerequisites import needs_root, program
+from reference import ROOT
+
+TUTORIALS = [ROOT / "README.md", *sorted((ROOT / "Specs" / "Tutorials").glob("*.md"))]
+_END_OF_STEP = "--- end of step ---"
+
+
+def _steps(page):
+    """Returns the commands and the expected output of each step."""
+    steps = []
+    for block in pages.FENCE.finditer(page.read_text()):
+        if block["language"] == "sh":
+            steps.append([block["code"], ""])
+        elif block["language"] == "text":
+            steps[-1][1] += block["code"]
+    return steps
+
+
+def _missing_line(expected, output):
+    """Returns the first expected line that the output lacks, or None."""
+    lines = (" ".join(line.split()) for line in output.splitlines())
+    for wanted in expected.splitlines():
+        pattern = ".*".join(map(re.escape, " ".join(wanted.split()).split("…")))
+        if wanted.strip("… ") and not any(re.fullmatch(pattern, line) for line in lines):
+            return wanted
+    return None
+
+
+@pytest.mark.ci
+@pytest.mark.timeout(240)
+@pytest.mark.parametrize("page", TUTORIALS, ids=lambda page: page.stem)
+def test_tutorial_commands_produce_the_documented_output(context, page):
+    program("jq")
+    checkout, steps = Checkout(context), _steps(page)
+    # The tutorials use fixed ports, which are free in a new network namespace. When the shell exits, the PID
+    # namespace ends every server that it started.
+    isolate = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
+    if (probe := subprocess.run([*isolate, "true"], capture_output=True, text=True)).returncode:
+        raise needs_root("create namespaces", probe.stderr)
+    script = "".join(f"{commands}\nprintf '\\n%s\\n' '{_END_OF_STEP}'\n" for commands, _ in steps)
+    done = subprocess.run(
+        [*isolate, "sh", "-c", 'ip link set lo up && exec "$@"', "-", *checkout.as_user, "bash", "-euc", script],
+        cwd=checkout.root, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+    )  # fmt: skip
+    outputs = done.stdout.split(_END_OF_STEP)
+    for (commands, expected), output in zip(steps, outputs):
+        missing = _missing_line(expected, output)
+        assert missing is None, f"{commands}\ndid not print\n{missing}\nThe output was:\n{output}"
+    assert done.returncode == 0, f"{steps[len(outputs) - 1][0]}\nfailed:\n{outputs[-1]}"
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("translation, original", [("README.md", "README.md"), ("QuickStart.md", "Specs/Tutorials/QuickStart.md")])
+def test_chinese_page_has_the_same_commands_and_output(translation, original):
+    assert _steps(ROOT / "Specs" / "zh-CN" / translation) == _steps(ROOT / original)

@@ -1,0 +1,42 @@
+"""The version that the programs report, and the log of a healthy start."""
+
+import json
+import re
+import subprocess
+
+import pytest
+
+from harness.desk import PUBLIC
+from harness.node import binary
+
+pytestmark = [pytest.mark.ci, pytest.mark.timeout(60)]
+
+
+def test_programs_print_the_same_version_and_commit(context):
+    version = re.escape(context.node().start().status()["version"])
+    commits = set()
+    for program in ("warbler", "warblerd"):
+        output = subprocess.run([binary(program), "--version"], capture_output=True, text=True, check=True).stdout
+        match = re.fullmatch(rf"{program} {version} \(commit (unknown|[0-9a-f]{{8,}}(?:-dirty)?)\)\n", output)
+        assert match, output
+        commits.add(match[1])
+    assert len(commits) == 1, commits
+
+
+def test_first_start_and_restart_log_no_warning(context):
+    # A key command and a login page avoid the warnings about the root key's location and about MFA.
+    node = context.node(settings={"server": PUBLIC, "logging": {"format": "json"}})
+    node.settings["keys"] = {"provider": "exec", "command": ["cat", str(node.key)]}
+    node.write_config()
+    node.start().stop()
+    node.start().stop()
+
+    lines = [json.loads(line) for line in node.log_text().splitlines()]
+    assert [line["message"] for line in lines].count("ready") == 2
+    # Thumbnails depend on the packages and the kernel of the machine that runs the test.
+    warnings = [
+        line
+        for line in lines
+        if line["level"] not in ("info", "notice") and line["message"] != "thumbnails are disabled"
+    ]
+    assert warnings == []
