@@ -175,8 +175,9 @@ def _error_codes():
 
 def _metrics():
     blocks = _prose(
-        "Each node serves these Prometheus metrics at `/metrics`. A metric is absent while its feature is not in "
-        "use. [Monitor a cluster](../HowTo/Monitor.md) explains how to collect them and which alerts to define."
+        "Each node serves these Prometheus metrics at `/metrics`. Unless its description says otherwise, a "
+        "metric is absent while its feature is not in use. "
+        "[Monitor a cluster](../HowTo/Monitor.md) explains how to collect them and which alerts to define."
     )
     rows = [[f"`{m['name']}`", m["type"], _codes(m["labels"]), _inline(m["text"])] for m in data()["metrics"]]
     return _page("Metrics", [*blocks, _table(["Metric", "Type", "Labels", "Description"], sorted(rows))])
@@ -188,18 +189,20 @@ def _permissions():
     administrative = [p for p in data()["permissions"] if isinstance(p["grant"], list)]
     blocks = _prose(
         "Warbler uses role-based access control (RBAC). Each account has exactly one role, and each API endpoint "
-        "and each `warbler` command requires one permission. "
+        "and each `warbler` command requires a permission. "
         "[Access control](../Explanation/AccessControl.md) explains the rules, and "
         "[Manage roles](../HowTo/ManageRoles.md) shows how to assign a role."
     )
     blocks += ["## Roles", *_prose(
         "A role that has a permission to change accounts can use it only on accounts with the roles in the last "
-        "column. It can also assign only those roles."
+        "column. If it has the permission `roles.assign`, it can assign only those roles. As an exception, a user "
+        "with the role `administrator` can demote their own account."
     )]  # fmt: skip
     rows = [[f"`{role['name']}`", _inline(role["text"]), _codes(role["manages"]) or "none"] for role in roles]
     blocks.append(_table(["Role", "Description", "Manages"], rows))
     blocks += ["## Administrative permissions", *_prose(
-        "A command that runs on a node, through the local admin socket, has all of these permissions."
+        "A command that runs on a node, through the local admin socket, has all of these permissions. No role has "
+        "`data.export`, so its operations are available only on that socket."
     )]  # fmt: skip
     rows = [
         [f"`{p['name']}`", _inline(p["text"]), "yes" if p["needs_approval"] else "no"] for p in administrative

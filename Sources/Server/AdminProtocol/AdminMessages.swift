@@ -68,7 +68,7 @@ package enum AdminReply: Sendable, Equatable {
                 )
             )
         } else {
-            throw AdminParseError(message: "neither progress nor an answer", offset: 0)
+            throw AdminParseError(message: "the reply has no result, error or progress", offset: 0)
         }
     }
 }

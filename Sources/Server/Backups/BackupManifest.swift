@@ -241,7 +241,16 @@ package struct BackupManifest: Hashable, Sendable {
     // MARK: Bytes
 
     private static let magic = Array("WBLBACK1".utf8)
-    private static let version: UInt16 = 4
+    private static let version: UInt16 = 5
+
+    /// Throws if `bytes` is a manifest of an older version. The signature is not checked, so that an
+    /// older backup of another cluster is also recognised.
+    static func checkVersion(of bytes: [UInt8]) throws(ArchiveError) {
+        var reader = ByteReader(Array(bytes.dropFirst(magic.count).prefix(2)))
+        if bytes.starts(with: magic), let found = try? reader.u16(), (1..<version).contains(found) {
+            throw .olderVersion(found)
+        }
+    }
 
     package func signed(by signer: BackupSigner) throws -> [UInt8] {
         var writer = ByteWriter(reserving: 1_024)

@@ -47,6 +47,8 @@ package struct BackupTarget: Sendable {
     ///
     /// - Parameter id: For one that is new.
     package func prepare(id: [UInt8]) throws -> [UInt8] {
+        // An older backup is refused before the first write. The caller reports corrupt manifests.
+        do { _ = try newestManifest(signedBy: nil) } catch ArchiveError.damaged {}
         try storage.prepare(Kind.allCases.map(\.rawValue))
         let text = Array("Warbler writes here.\n".utf8)
         try storage.write(text, as: "canary")
@@ -99,6 +101,7 @@ package struct BackupTarget: Sendable {
         isStrict: Bool = false
     ) throws -> BackupManifest? {
         var trouble: ArchiveError?
+        var older: ArchiveError?
         for (name, _) in try storage.files(in: Kind.manifests.rawValue).reversed()
         where term.map({ Self.term(of: name) < $0 }) ?? true {
             let manifest: BackupManifest
@@ -106,10 +109,12 @@ package struct BackupTarget: Sendable {
                 guard let bytes = try storage.read("\(Kind.manifests)/\(name)") else {
                     throw RcloneError(message: "the manifest \(name) is listed but cannot be read")
                 }
+                try BackupManifest.checkVersion(of: bytes)
                 manifest = try BackupManifest(bytes, signedBy: signer)
                 // A copy under another name is no later one.
                 guard Self.name(of: manifest) == "\(Kind.manifests)/\(name)" else { continue }
             } catch let error as ArchiveError {
+                if case .olderVersion = error { older = older ?? error }
                 // An earlier one will do for a damaged one, and not for one that did not come through.
                 trouble = trouble ?? .damaged("\(Kind.manifests)/\(name): \(error)")
                 continue
@@ -121,7 +126,7 @@ package struct BackupTarget: Sendable {
                     + "intact part, specify an earlier time with --to."
             )
         }
-        if let trouble { throw trouble }
+        if let trouble { throw older ?? trouble }
         return nil
     }
 

@@ -16,6 +16,13 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
     case damaged(String)
     /// Nobody can say what is there.
     case unreachable(String)
+    /// The snapshot or backup has an older format version, which is no longer supported.
+    case olderVersion(UInt16)
+
+    /// The catalogue code of `error` if it reports an older format version; otherwise nil.
+    package static func versionCode(of error: any Error) -> String? {
+        if case ArchiveError.olderVersion = error { "E-BACKUP-VERSION" } else { nil }
+    }
 
     package var description: String {
         switch self {
@@ -23,6 +30,9 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
         case .otherKey(let wanted):
             "the data is encrypted for a different recovery key (fingerprint \(wanted))"
         case .damaged(let why), .unreachable(let why): why
+        case .olderVersion(let version):
+            "the data was written by an older version of Warbler (format version \(version)) "
+                + "and can be used only with that version"
         }
     }
 }
@@ -30,7 +40,7 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
 /// `Specs/Reference/Formats/Snapshot.md`: frames that one recovery key opens, in the order they were written.
 enum ArchiveFormat {
     static let magic = Array("WBLSNAP1".utf8)
-    static let version: UInt16 = 1
+    static let version: UInt16 = 2
     static let suite = HPKE.Ciphersuite.XWingMLKEM768X25519_SHA256_AES_GCM_256
     static let prefixCount = 18
     static let encapsulatedCount = 1_120
@@ -244,6 +254,9 @@ package struct ArchiveReader: ~Copyable {
         guard (try? reader.raw(8)).map(Array.init) == ArchiveFormat.magic,
             let version = try? reader.u16(), let fingerprint = try? reader.raw(KeyFingerprint.count)
         else { throw ArchiveError.foreign("the file is not a Warbler snapshot or backup object") }
+        if (1..<ArchiveFormat.version).contains(version) {
+            throw ArchiveError.olderVersion(version)
+        }
         guard version == ArchiveFormat.version else {
             throw ArchiveError.foreign(
                 "the file has format version \(version), but this release supports "

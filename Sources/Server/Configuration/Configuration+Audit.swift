@@ -37,9 +37,9 @@ extension ConfigurationSchema {
                 90...36_500,
                 """
                 How long the audit log keeps the identity of the user who performed, attempted or
-                approved a privileged action. Up to 30 days after this time, the identity is
-                erased and only the entry remains. All other personal data in the audit log, such
-                as IP addresses, is erased after 60 to 90 days.
+                approved a privileged action. The identity is erased within 30 days after this
+                period ends, and only the entry remains. All other personal data in the audit log,
+                such as IP addresses, is erased after 60 to 90 days.
                 """
             ),
             .optionalText(

@@ -110,8 +110,8 @@ extension ConfigurationSchema {
                 """
                 Assigns roles from the `groups` claim. Each item has the form ROLE=GROUP, for
                 example ["support=helpdesk"]. A user receives the role of the first matching item
-                for 24 hours after each login through this provider. A provider cannot assign the
-                owner role.
+                for 24 hours after each login through this provider. The role then lapses until
+                the next login. A provider cannot assign the owner role.
                 """
             ),
             .flag(
@@ -138,9 +138,9 @@ extension ConfigurationSchema {
                 \.logoutEndsChats,
                 """
                 Logs out all Matrix devices of a user when the provider reports a logout. The user
-                then needs the recovery key of their Matrix client to read encrypted messages
-                again. With false, the logout ends only the user's browser sessions on the login
-                and account pages.
+                then needs the end-to-end encryption recovery key from their Matrix client to read
+                encrypted messages again. With false, the logout ends only the user's browser
+                sessions on the login and account pages.
                 """
             ),
         ]

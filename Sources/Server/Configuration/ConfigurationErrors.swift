@@ -29,7 +29,7 @@ package struct ConfigurationErrors: Error, Sendable, CustomStringConvertible {
 package func nearestWord(to word: String, among candidates: [String]) -> String? {
     let best = candidates.map { (word: $0, distance: editDistance(word, $0)) }
         .min { ($0.distance, $0.word) < ($1.distance, $1.word) }
-    guard let best, best.distance <= max(2, word.count / 3) else { return nil }
+    guard let best, best.distance <= (word.count < 9 ? 2 : 3) else { return nil }
     return best.word
 }
 

@@ -424,6 +424,12 @@ private func raw(_ node: Node) -> RawValue {
     return .mapping
 }
 
+/// Parses a YAML list such as `[a, "b, c"]`. Returns nil if `text` is not a list.
+func parseList(_ text: String) -> RawValue? {
+    guard let node = try? Yams.compose(yaml: text), node.sequence != nil else { return nil }
+    return raw(node)
+}
+
 private func isNull(_ node: Node) -> Bool {
     guard let scalar = node.scalar, scalar.style == .plain || scalar.style == .any else {
         return false

@@ -40,15 +40,18 @@ extension ConfigurationSchema {
                 64 << 10...64 << 20,
                 """
                 The maximum size of a request body. A larger request fails with HTTP 413
-                (M_TOO_LARGE). Media uploads, filters, account data and to-device messages have
-                separate limits.
+                (M_TOO_LARGE). Media uploads, filters and account data have their own settings.
+                The limit for to-device messages (messages between devices) is not configurable.
                 """
             ),
             .bytes(
                 "limits.filter_body_bytes",
                 \.limits.filterBodyBytes,
                 1 << 10...1 << 20,
-                "The maximum size of a sync filter that a client stores on the server."
+                """
+                The maximum size of a sync filter, which a client stores on the server to select
+                the events that it receives.
+                """
             ),
             .bytes(
                 "limits.account_data_body_bytes",
@@ -99,7 +102,10 @@ extension ConfigurationSchema {
                 "limits.connections",
                 \.limits.connections,
                 10...1_000_000,
-                "The maximum number of open client connections on this node."
+                """
+                The maximum number of open client connections on this node. The node closes
+                further connections.
+                """
             ),
             .integer(
                 "limits.connections_per_address",
@@ -153,6 +159,7 @@ extension ConfigurationSchema {
                 1...1_000_000,
                 """
                 The maximum number of waiting /sync requests of all devices of one user together.
+                When another request arrives, the oldest request returns.
                 """
             ),
             .integer(
@@ -210,7 +217,10 @@ extension ConfigurationSchema {
                 "limits.filters_per_user",
                 \.limits.filtersPerUser,
                 1...100_000,
-                "The maximum number of sync filters that one user can store."
+                """
+                The maximum number of sync filters that one user can store. The server rejects
+                further filters.
+                """
             ),
             .integer(
                 "limits.rooms_per_user_per_day",
@@ -235,9 +245,10 @@ extension ConfigurationSchema {
                 \.limits.megabytesPerUserPerDay,
                 1...1_000_000,
                 """
-                The amount of data, as a plain number of MiB, that one user can add to the Raft
-                log per day through messages, keys and other writes. The limit prevents one user
-                from filling the disk. Uploaded files have their own quota in `media`.
+                The amount of data, as a number of MiB without a unit (at least 1), that one user
+                can add to the Raft log per day through messages, keys and other writes. The limit
+                prevents one user from filling the disk. Uploaded files have their own quota in
+                `media`.
                 """
             ),
             .integer(
@@ -246,10 +257,12 @@ extension ConfigurationSchema {
                 1...1_000_000,
                 """
                 The number of failed logins per day for one account, summed over all unknown
-                networks. A network is unknown if the account has never logged in from it. The
-                limit protects against distributed password guessing. When it is reached, the user
-                can still log in with a password from a known network. The same number separately
-                limits wrong TOTP codes.
+                networks. A network is one IPv4 address or one IPv6 /56 prefix. It is unknown
+                unless it is one of the last 16 networks from which the account logged in, or one
+                of the account's devices was last seen there. The limit protects against
+                distributed password guessing. When it is reached, the user can still log in with
+                a password from a known network. The same number separately limits wrong codes
+                from an authenticator app (TOTP).
                 """
             ),
             .integer(
@@ -270,9 +283,9 @@ extension ConfigurationSchema {
             one request every 5 seconds. A request that exceeds a limit fails with HTTP 429
             and a Retry-After header.
             Unless stated otherwise, a limit applies to each user, or to each client address
-            if the request is not authenticated. In a cluster, the limits for logins,
-            registration, room creation and reports apply to all nodes together. The other
-            limits apply to each node separately.
+            if the request is not authenticated. In a cluster, the limits for logins
+            (including failed logins), registration, room creation and reports apply to all
+            nodes together. The other limits apply to each node separately.
             """,
         settings: Configuration.RateLimits.kinds.flatMap { kind in
             rate(kind.name, \.rateLimits[kind.name], kind.documentation)
@@ -294,9 +307,10 @@ extension ConfigurationSchema {
             } show: {
                 shortText($0[keyPath: field].perSecond)
             },
-            Setting(path: "rate_limits.\(name)_burst", documentation: "") {
-                root,
-                raw throws(SettingProblem) in
+            Setting(
+                path: "rate_limits.\(name)_burst",
+                documentation: "The number of requests allowed at once under `\(name)_per_second`."
+            ) { root, raw throws(SettingProblem) in
                 try Setting<Configuration.Rate>.integer("", \.burst, 1...1_000_000_000, "")
                     .apply(&root[keyPath: field], raw)
             } show: {

@@ -58,9 +58,10 @@ extension ConfigurationSchema {
                 "keys.require_separate_root_key",
                 \.keys.requireSeparateRootKey,
                 """
-                Refuses to start (E-KEY-SAME-FILESYSTEM) if the root key file is on the same file
-                system as the data directory. In that case, a stolen disk would contain both the
-                data and its key. With false, the server only logs a warning.
+                With true, the node refuses to start (E-KEY-SAME-FILESYSTEM) if the root key file
+                is on the same file system as the data directory. In that case, a stolen disk
+                would contain both the data and its key. With false, the server only logs a
+                warning.
                 """
             ),
             .integer(
@@ -156,7 +157,7 @@ extension ConfigurationSchema {
                 1 << 20...1 << 34,
                 """
                 The size of the in-memory write buffer of the database that stores the Raft log. A
-                full buffer is flushed to a table file. The size does not affect durability.
+                full buffer is written to a database file. The size does not affect durability.
                 """
             ),
             .bytes(
@@ -177,7 +178,8 @@ extension ConfigurationSchema {
                 When the file system of the data directory has less free space than this, the node
                 rejects most writes with HTTP 503. Reads continue to work, and so do writes that
                 remove content or revoke access, such as redactions and logouts. Writes resume
-                automatically when enough space is free. 0 disables this threshold.
+                automatically when the free space is 20% above this value. 0 disables this
+                threshold.
                 """
             ),
             .bytes(
@@ -185,9 +187,10 @@ extension ConfigurationSchema {
                 \.storage.reserveCriticalBytes,
                 0...1 << 44,
                 """
-                When less space than this is free, the node also rejects the writes that
-                `reserve_low_bytes` still allows. The value must not exceed `reserve_low_bytes`. 0
-                disables this threshold.
+                When less space than this is free, the node also rejects most of the writes that
+                `reserve_low_bytes` still allows, including redactions and logouts. Deleting media
+                and deactivating accounts still work. The value must not exceed
+                `reserve_low_bytes`. 0 disables this threshold.
                 """
             ),
         ]

@@ -160,25 +160,27 @@ package enum ConfigurationSchema {
                 "server.mfa_required_for",
                 \.server.secondFactorFor,
                 """
-                The users who must use multi-factor authentication (MFA).
+                Selects the users who must use multi-factor authentication (MFA, also called
+                two-factor authentication). The second factor is a passkey or an authenticator
+                app.
                   none: MFA is optional for all users.
                   administrators: MFA is required for every role except user and bot.
                   all: MFA is required for all users.
-                  auto: Acts as administrators if the login page is enabled. Otherwise, acts as
-                    none and logs a warning.
+                  auto: The same as `administrators` if the login page is enabled. Otherwise, the
+                    same as `none`, and the server logs a warning.
                 MFA requires the login page (see `public_base_url`). Without the login page, the
-                server refuses to start if the value is administrators or all. Users who need a
-                second factor and have none must enrol at their next login. To list users without
-                a second factor, run `warbler user list --without-mfa`.
+                server refuses to start if the value is `administrators` or `all`. Users who need
+                a second factor and have none must enrol at their next login. To list users
+                without a second factor, run `warbler user list --without-mfa`.
                 """
             ),
             .choice(
                 "server.encrypt_new_rooms",
                 \.server.encryptNewRooms,
                 """
-                The new rooms in which the server enables end-to-end encryption even if the client
-                does not request it. Existing rooms are not affected. Stored data is always
-                encrypted at rest, regardless of this setting.
+                Selects the new rooms in which the server enables end-to-end encryption even if
+                the client does not request it. Existing rooms are not affected. Stored data is
+                always encrypted at rest, regardless of this setting.
                   off: The client decides. Most clients encrypt rooms that are not public.
                   dm: Direct messages.
                   private: Direct messages and all other rooms that are not public.
@@ -454,7 +456,8 @@ package enum ConfigurationSchema {
                 """
                 The clients that can read /metrics. The endpoint has no authentication.
                   off: The endpoint is disabled.
-                  loopback: Only clients on this machine.
+                  loopback: Only clients on this machine. A reverse proxy on this machine must be
+                    trusted and must send X-Forwarded-For, or all of its clients count as local.
                   everyone: Any client that the IP rules allow.
                 """
             )

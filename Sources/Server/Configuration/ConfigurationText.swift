@@ -23,9 +23,9 @@ extension Configuration {
                 Warbler configuration file (YAML).
 
                 A setting that you omit keeps its default value. All defaults are listed by
-                `warblerd --print-default-config`. The value null means "not set". Sizes
-                are written in bytes (65536) or with a unit (64 KiB, 1 MiB, 2 GiB). Relative paths
-                are resolved from the directory that contains this file.
+                `warblerd --print-default-config`. The value null means "not set". Settings with
+                `bytes` in their name are written in bytes (65536) or with a unit (64 KiB, 1 MiB,
+                2 GiB). Relative paths are resolved from the directory that contains this file.
 
                 An environment variable of the form WARBLER_SECTION__KEY (with two underscores)
                 overrides this file, for example WARBLER_SERVER__NAME or WARBLER_LISTEN__0__PORT.

@@ -106,8 +106,8 @@ extension Configuration {
                 0.02,
                 burst: 10,
                 """
-                Failed logins for one account, summed over all networks from which the account has
-                never logged in. See also `limits.unknown_network_logins_per_user_per_day`.
+                Failed logins for one account, summed over all unknown networks, as defined for
+                `limits.unknown_network_logins_per_user_per_day`.
                 """
             ),
             Kind(

@@ -222,11 +222,16 @@ private func scalar(_ raw: RawValue, wanted: String) throws(SettingProblem) -> S
     return text
 }
 
-/// A list of texts; a single text counts as a list of one, and an environment variable may
-/// separate several by commas.
+/// Returns the items of a list. An environment variable or a command-line option supplies a list as
+/// one string, either in YAML brackets or separated by commas.
 private func scalars(_ raw: RawValue) throws(SettingProblem) -> [String] {
     switch raw {
     case .null: return []
+    case .scalar(let text) where text.hasPrefix("["):
+        guard let list = parseList(text) else {
+            throw SettingProblem(message: #"must be a list such as ["first", "second"]"#)
+        }
+        return try scalars(list)
     case .scalar(let text):
         return text.split(separator: ",").map { trimmed($0) }.filter { !$0.isEmpty }
     case .list(let items):

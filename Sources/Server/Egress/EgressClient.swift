@@ -19,6 +19,19 @@ package enum EgressFailure: Error, Hashable, Sendable {
     case stopped
 }
 
+extension EgressFailure: CustomStringConvertible {
+    package var description: String {
+        switch self {
+        case .notAllowed: "the host has no permitted address"
+        case .unknownHost: "the host name cannot be resolved"
+        case .unreachable(let reason): reason
+        case .timedOut: "the request timed out"
+        case .tooLarge: "the response is too large"
+        case .stopped: "the node is shutting down"
+        }
+    }
+}
+
 package struct EgressAnswer: Hashable, Sendable {
     package let status: Int
     package let body: [UInt8]

@@ -39,7 +39,7 @@ package final class TLSOutlet: Sendable {
             tls.privateKey = .privateKey(try NIOSSLPrivateKey(file: file, format: .pem))
         }
         let context = try NIOSSLContext(configuration: tls)
-        channel = try ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+        let connecting = ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .channelOption(
                 .tcpOption(.init(rawValue: TCP_USER_TIMEOUT)),
                 value: Self.patienceSeconds * 1_000
@@ -52,7 +52,15 @@ package final class TLSOutlet: Sendable {
                     )
                 }
             }
-            .connect(host: settings.host, port: settings.port).wait()
+            .connect(host: settings.host, port: settings.port)
+        do {
+            channel = try connecting.wait()
+        } catch let error as NIOConnectionError {
+            guard let attempt = error.connectionErrors.first else {
+                throw EgressFailure.unknownHost
+            }
+            throw EgressFailure.unreachable("\(attempt.error)")
+        }
     }
 
     deinit { channel.close(promise: nil) }

@@ -54,11 +54,11 @@ extension ErrorCatalogue {
             entries, or a different server now uses this address.
             """,
             """
-            Keep the witness directory, in which the CLI stores the checkpoints that it has \
-            received; `warbler login` prints its path. Run `warbler audit export DIR` and then \
-            `warbler audit verify DIR --witness WITNESS-DIR` to find the first entry that \
-            differs. If a restore explains the difference, move the witness directory elsewhere \
-            to reset it. Otherwise, treat the server as compromised. See \
+            Keep the witness directory, in which the CLI stores the checkpoints and entry hashes \
+            that it has received; `warbler login` prints its path. Run `warbler audit export DIR` \
+            and then `warbler audit verify DIR --witness WITNESS-DIR` to find the first entry that \
+            differs. If a restore explains the difference, move the witness directory elsewhere to \
+            reset it. Otherwise, treat the server as compromised. See \
             Specs/HowTo/ExportAuditLog.md.
             """
         ),
@@ -66,9 +66,10 @@ extension ErrorCatalogue {
             "E-AUDIT-DIVERGED",
             "The audit log differs between nodes",
             """
-            One node has different or fewer audit entries than the others, or its state store \
-            does not match its own Raft log. Disk corruption does not cause this error. It \
-            indicates that someone who has the root key of that node modified its data.
+            One node has different audit entries than the others, has lost entries that it stored \
+            before a restart, or has a state store that does not match its own Raft log. \
+            Replication lag and disk corruption do not cause this error. It indicates that someone \
+            who has the root key of that node modified its data.
             """,
             """
             Run `warbler cluster status` to identify the node. Treat its machine as compromised, \
@@ -94,15 +95,15 @@ extension ErrorCatalogue {
         ),
         Entry(
             "E-AUDIT-SYSLOG",
-            "Audit entries cannot be sent to the syslog server",
+            "Audit entries cannot be sent to the syslog receiver",
             """
-            The syslog server is unreachable, or one side rejected the TLS certificate of the \
+            The syslog receiver is unreachable, or one side rejected the TLS certificate of the \
             other. Users are not affected and no entries are lost. Delivery resumes automatically \
             when the connection works again.
             """,
             """
             Run `warbler audit status` to see the error and the last delivered entry. Check the \
-            syslog server and the settings `audit.syslog_host`, `audit.syslog_port`, \
+            syslog receiver and the settings `audit.syslog_host`, `audit.syslog_port`, \
             `audit.syslog_ca_file` and `audit.syslog_client_certificate_file`. If you change the \
             settings, restart every node. See Specs/HowTo/ExportAuditLog.md.
             """

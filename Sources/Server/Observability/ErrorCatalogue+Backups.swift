@@ -10,11 +10,11 @@ extension ErrorCatalogue {
             not affected, but new data is not backed up to this target.
             """,
             """
-            Run `warbler backup status` to see the error and the latest time that can be \
-            restored. If the target is unreachable, full or read-only, correct the problem; the \
-            backup resumes automatically. If the target contains newer data than the server, \
-            restore from it (Specs/HowTo/DisasterRecovery.md). Otherwise, run \
-            `warbler backup start TARGET` with an empty target. See Specs/HowTo/BackUp.md.
+            Run `warbler backup status` to see the error and the latest time that can be restored. \
+            If the target is unreachable, full or read-only, correct the problem; the backup \
+            resumes automatically. If the target contains newer data that the server has lost \
+            unintentionally, restore from the target (Specs/HowTo/DisasterRecovery.md). Otherwise, \
+            run `warbler backup start TARGET` with an empty target. See Specs/HowTo/BackUp.md.
             """
         ),
         Entry(
@@ -32,6 +32,21 @@ extension ErrorCatalogue {
             backup with `warbler backup start NEW-TARGET`, and test it with \
             `warbler backup drill NEW-TARGET`. Keep the old backup, because it may still restore \
             to an earlier time. See Specs/HowTo/BackUp.md.
+            """
+        ),
+        Entry(
+            "E-BACKUP-VERSION",
+            "The backup or snapshot is from an older version",
+            exit: 78,
+            """
+            The backup or snapshot was written by an older version of Warbler, in a format that \
+            this version does not support. This version cannot restore it, verify it or add data \
+            to it. The backup or snapshot was not changed.
+            """,
+            """
+            To restore or verify the data, use the version of Warbler that wrote it. To back up \
+            this server, run `warbler backup start TARGET` with an empty target. See \
+            Specs/HowTo/Upgrade.md.
             """
         ),
         Entry(
@@ -65,8 +80,8 @@ extension ErrorCatalogue {
             exit: 78,
             """
             The snapshot file or backup target is missing, unreachable, truncated or corrupt, or \
-            it is not a Warbler backup. The message gives the reason. The exit status is 64 if no \
-            backup location is known, and 74 after an I/O error.
+            it is not a Warbler backup. The message gives the reason. Instead of 78, the exit \
+            status of `warblerd` is 64 if no backup location is known, and 74 after an I/O error.
             """,
             """
             If the backup has moved, specify its location: \
@@ -87,8 +102,9 @@ extension ErrorCatalogue {
             """
             Use the recovery file that `warbler backup start` or `warbler snapshot export` \
             created; its default name is warbler-recovery.txt. If you have the key on paper, type \
-            its 14 groups of four characters into a text file. Case and spaces are ignored. A \
-            backup cannot be decrypted without its recovery key.
+            its 14 groups of four characters into a text file, and give the location of the backup \
+            with `--from`. Case and spaces in the key are ignored. A backup cannot be decrypted \
+            without its recovery key.
             """
         ),
         Entry(

@@ -6,9 +6,10 @@ extension ErrorCatalogue {
             "The cluster has no quorum, or the operation would cause it to lose quorum",
             """
             Every write and every membership change needs a quorum, which is a majority of the \
-            voting nodes. A node that cannot reach a quorum rejects client requests until the \
-            quorum returns. Cluster commands also report this code if the nodes that are \
-            currently running do not allow the operation; the message gives the reason.
+            voting nodes. A node that cannot reach a quorum cannot write. After \
+            `cluster.max_auth_staleness_seconds`, it also rejects authenticated reads until the \
+            quorum returns. Cluster commands also report this code if the nodes that are currently \
+            running do not allow the operation; the message gives the reason.
             """,
             """
             Run `warbler cluster status`. Start the nodes that are down, and check that the nodes \
@@ -59,7 +60,7 @@ extension ErrorCatalogue {
             gave cannot be used. The message gives the reason.
             """,
             """
-            When you add the first node, specify the address of the existing node: \
+            When you add the second node of a cluster, specify the address of the existing node: \
             `warbler cluster add NAME --address HOST`. To change the address of a cluster member, \
             run `warbler cluster address HOST` on that member. See \
             Specs/HowTo/AddOrRemoveNodes.md.
@@ -93,9 +94,10 @@ extension ErrorCatalogue {
             "The data directory of the joining node is not empty",
             exit: 78,
             """
-            A node can join a cluster only with an empty data directory. This directory contains \
-            the data of a standalone server, of another cluster, or of a cluster that was later \
-            restored or recovered without this node. No data was changed.
+            A node can join a cluster only if its data directory is empty or was left by a removed \
+            node. This directory contains the data of a standalone server, of another cluster, or \
+            of a cluster that was later restored or recovered without this node. No data was \
+            changed.
             """,
             """
             Add `--data DIR` to the join command to use another directory. If you no longer need \

@@ -29,9 +29,9 @@ extension ErrorCatalogue {
             file.
             """,
             """
-            Run `chmod 600 FILE` and `chown USER FILE`, where FILE is the value of `keys.path` \
-            and USER runs the server. Then start the node. If another user may have read the key, \
-            see Specs/HowTo/RotateKeys.md.
+            Run `chmod 600 FILE` and `chown USER FILE`, where FILE is the value of `keys.path` and \
+            USER runs the server. Then start the node. If another user may have read the key, \
+            replace it as described in Specs/HowTo/RotateKeys.md.
             """
         ),
         Entry(
@@ -119,9 +119,10 @@ extension ErrorCatalogue {
             unrecoverable has failed. The node retries that step automatically.
             """,
             """
-            Correct the error in the `reason` field of the log message. Usually the `keys` \
-            directory in the data directory is full or not writable. Run `warbler keys status` to \
-            see when the erasure is complete. See Specs/HowTo/EraseUserData.md.
+            Correct the error in the `reason` field of the log message. Usually the disk is full, \
+            or the `keys` directory in the data directory is not writable. Run \
+            `warbler keys status` to see when the erasure is complete. See \
+            Specs/HowTo/EraseUserData.md.
             """
         ),
         Entry(
@@ -157,7 +158,7 @@ extension ErrorCatalogue {
         ),
         Entry(
             "E-KEYRING-MISSING",
-            "A key ring is missing",
+            "A key ring is missing, or exists where none is expected",
             exit: 78,
             """
             The data directory contains data but lacks a key ring, so the data cannot be \
@@ -181,10 +182,10 @@ extension ErrorCatalogue {
             file.
             """,
             """
-            Run `warbler keys status` to see which keys are in use. If the key ring is full, \
-            delete the directories `log-damaged-*` and `*-before-loss-*` from the data directory \
-            when you no longer need them, and run `warbler keys rotate`. See \
-            Specs/HowTo/RotateKeys.md.
+            Run `warbler keys status` to see which keys are in use. If the key ring is full, look \
+            in the data directory for `*-damaged*` and `*-before-loss-*`, which are copies that \
+            repairs left behind. Delete them when you no longer need them, and run \
+            `warbler keys rotate`. See Specs/HowTo/RotateKeys.md.
             """
         ),
         Entry(

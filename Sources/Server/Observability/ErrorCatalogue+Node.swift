@@ -29,7 +29,8 @@ extension ErrorCatalogue {
             Mount the disk and run `Deploy/run`. If the data is lost, replace the node \
             (Specs/HowTo/ReplaceFailedNode.md) or restore a backup \
             (Specs/HowTo/DisasterRecovery.md). To create a new, empty server deliberately, delete \
-            the .folders file that the message names.
+            the file that the message names. That file is next to the root key, ends in .folders \
+            and lists the data directories that were used.
             """
         ),
         Entry(
@@ -80,13 +81,14 @@ extension ErrorCatalogue {
             "This release does not support the data format",
             exit: 78,
             """
-            The data directory was written by a release of Warbler whose format this release \
-            cannot read. Usually the node was downgraded. The message names the format or the log \
-            entry.
+            The data directory was written by an older or newer release of Warbler, in a format \
+            that this release cannot read. Warbler does not migrate older formats. The message \
+            names the format or the log entry.
             """,
             """
             Check the installed release with `warblerd --version`. Install the release that last \
-            ran on this data directory, and start the node. See Specs/HowTo/Upgrade.md.
+            ran on this data directory, and start the node. To create a new server instead, use an \
+            empty data directory. See Specs/HowTo/Upgrade.md.
             """
         ),
         Entry(
@@ -100,7 +102,8 @@ extension ErrorCatalogue {
             """
             No action is needed if the removal was intended. To add the machine again, run \
             `warbler cluster add NAME` on a cluster member, and run the printed command on this \
-            machine. Joining deletes the old data. See Specs/HowTo/AddOrRemoveNodes.md.
+            machine. You do not need to empty the data directory, because joining deletes the data \
+            of a removed node. See Specs/HowTo/AddOrRemoveNodes.md.
             """
         ),
         Entry(
@@ -136,14 +139,15 @@ extension ErrorCatalogue {
             "The watchdog stopped an unresponsive node",
             exit: 74,
             """
-            The thread that runs all partitions made no progress for 20 seconds. The node \
-            stopped, and the other nodes take over its partitions. The log message names the \
-            internal command that was running and the account that sent it.
+            The thread that runs all partitions made no progress for 20 seconds. The node stopped, \
+            and the other nodes take over its partitions. The log message names the write \
+            operation (`command`) that was running and the account that requested it.
             """,
             """
             Start the node with `Deploy/run`. If the log message names an account, lock it with \
-            `warbler user lock NAME` and report the message as a bug. If it names no command, \
-            check `dmesg` for disk errors.
+            `warbler user lock NAME` so that it cannot repeat the request, and report the message \
+            as a bug. The user did not necessarily intend any harm. If it names no command, check \
+            `dmesg` for disk errors.
             """
         ),
         Entry(
@@ -151,11 +155,11 @@ extension ErrorCatalogue {
             "The data directory was rolled back to an older copy",
             exit: 74,
             """
-            Another node has seen a newer state of this node than the data directory contains. \
-            Either the directory was restored from an old copy, such as a virtual machine \
-            snapshot, or a second process is running on a copy of it. The node may have lost \
-            writes that it acknowledged, so its next start discards the local data and fetches it \
-            from the other nodes.
+            The data directory is older than the state that this node previously reported to the \
+            other nodes. Either the directory was restored from an old copy, such as a virtual \
+            machine snapshot, or a second process is running on a copy of it. The node may have \
+            lost writes that it acknowledged, so its next start discards the local data and \
+            fetches it from the other nodes.
             """,
             """
             Stop any second process that runs on a copy of the data directory. Then start this \
@@ -195,9 +199,9 @@ extension ErrorCatalogue {
             "E-CLOCK-SKEW",
             "The clocks of the nodes differ too much",
             """
-            The clock of one node differs from the other clocks by more than 500 ms. Nodes reject \
-            timestamps that are that far in the future. A node that detects that its own clock is \
-            wrong uses the time of the majority instead.
+            The clock of one node differs from the other clocks by more than 500 ms. A node \
+            rejects messages from another node whose timestamps are that far in the future. A node \
+            that detects that its own clock is wrong uses the time of the majority instead.
             """,
             """
             Run `date -u` on every node to find the wrong clock. Synchronise all clocks with NTP, \

@@ -12,12 +12,12 @@ extension ErrorCatalogue {
             only if it cannot start without the entry, and it changes no data in that case.
             """,
             """
-            Check the disk with `dmesg` and `smartctl`. In a cluster, make sure that this node \
-            and a majority of the others are running; the repair is automatic. On a single node, \
-            run `warbler log verify` to list the corrupt entries, and restore a backup with \
-            `Deploy/run --restore RECOVERY-FILE --data NEW-DIR`. If you have no backup, stop the \
-            node and run `warbler log accept-loss`, which lets you discard the entries \
-            permanently. See Specs/HowTo/RepairCorruptLog.md.
+            Check the disk with `dmesg` and `smartctl`. In a cluster, start this node and the \
+            other nodes; the repair is automatic. On a single node, run `warbler log verify` to \
+            list the corrupt entries, and restore a backup with `Deploy/run --restore \
+            RECOVERY-FILE --data NEW-DIR`. If you have no backup, stop the node and run \
+            `warbler log accept-loss`, which lets you discard the entries permanently. See \
+            Specs/HowTo/RepairCorruptLog.md.
             """
         ),
         Entry(
@@ -49,11 +49,11 @@ extension ErrorCatalogue {
             be intact. No data was changed.
             """,
             """
-            Run `warbler log verify` to check the log. To continue with the log as it is, run \
-            `warbler log accept-loss` and confirm the loss IDs that it lists. If you suspect that \
-            entries are missing, restore a backup instead: \
-            `Deploy/run --restore RECOVERY-FILE --data NEW-DIR`. See \
-            Specs/HowTo/RepairCorruptLog.md.
+            In a cluster, the repair is automatic. On a single node, run `warbler log verify` to \
+            check the log. To continue with the log as it is, run `warbler log accept-loss` and \
+            confirm the loss IDs that it lists. The ID `watermark` discards no log entries. If you \
+            suspect that entries are missing, restore a backup instead: `Deploy/run --restore \
+            RECOVERY-FILE --data NEW-DIR`. See Specs/HowTo/RepairCorruptLog.md.
             """
         ),
         Entry(
@@ -95,9 +95,9 @@ extension ErrorCatalogue {
             cluster and can fetch them from the other nodes. No data was changed.
             """,
             """
-            Start this node with `Deploy/run` while a majority of the other nodes is running; the \
-            repair is automatic. If the other nodes are permanently lost, start this node and run \
-            `warbler cluster recover`. See Specs/HowTo/RecoverFromQuorumLoss.md.
+            Start this node and the other nodes with `Deploy/run`; the repair is automatic. If the \
+            other nodes are permanently lost, start this node and run `warbler cluster recover`. \
+            If this node cannot start, restore a backup. See Specs/HowTo/RecoverFromQuorumLoss.md.
             """
         ),
         Entry(
@@ -133,9 +133,10 @@ extension ErrorCatalogue {
             disk becomes completely full.
             """,
             """
-            Free space on the file system that contains the data directory immediately, or \
-            enlarge it. `warbler media purge` still works. Do not delete database files manually. \
-            Writes resume automatically when there is enough space.
+            Free space on the file system that contains the data directory immediately, or enlarge \
+            it. `warbler media purge` still works. Do not delete database files manually. \
+            Redactions and logouts resume automatically when the free space is 20% above this \
+            limit.
             """
         ),
         Entry(

@@ -42,7 +42,7 @@ package enum ErrorCatalogue {
             "The configuration is invalid",
             exit: 78,
             """
-            The configuration contains errors, or a certificate file that it names cannot be \
+            The configuration contains errors, or a certificate file for syslog or LDAP cannot be \
             read. The message lists each error. The node does not start with an invalid \
             configuration. If the error occurs during a reload (SIGHUP), the node continues with \
             its previous configuration.
@@ -123,6 +123,15 @@ package enum ErrorCatalogue {
             gives the reason.
             """,
             "Run `warbler help COMMAND` to see the arguments, and run the corrected command."
+        ),
+        Entry(
+            "E-ADMIN-BUSY",
+            "The same operation is already running",
+            """
+            The command was not run. A node runs only one `warbler rebuild` or restore drill at a \
+            time, and only one quorum loss recovery.
+            """,
+            "Wait until the running operation has finished, and then repeat the command."
         ),
         Entry(
             "E-ADMIN-UNKNOWN",

@@ -242,8 +242,8 @@ extension MetricName {
         .gauge,
         "warbler_backup_healthy",
         labels: ["target"],
-        "1 if the continuous backup to the target is working, 0 if it has stalled. Only the "
-            + "node that uploads the backup exports this metric."
+        "1 if the continuous backup to the target is working, 0 if its last attempt failed. "
+            + "Only the node that uploads the backup exports this metric."
     )
     package static let backupDrillTime = MetricName(
         .gauge,

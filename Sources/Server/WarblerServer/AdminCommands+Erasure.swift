@@ -56,19 +56,18 @@ extension AdminCommands {
         }
     }
 
-    /// Nil for what is no news.
+    /// Returns the progress line for a step of the erasure, or nil if the step is not reported.
     private func value(of step: RingLoop<RocksKeyValueStore>.Step) -> AdminValue? {
         switch step {
         case .nothing, .epochsTaken, .leaderAwaited, .membersAwaited, .ringsDestroyed: nil
-        case .epochBegun(let epoch): ["wrap_epoch_started": .integer(Int64(epoch))]
-        case .epochAwaited(let epoch), .ringAwaited(let epoch):
-            ["wrap_epoch_pending": .integer(Int64(epoch))]
-        case .epochInUse(let epoch): ["wrap_epoch": .integer(Int64(epoch))]
+        case .epochBegun: "Created a new wrap key"
+        case .epochAwaited, .ringAwaited: "Waiting for the other nodes to store the wrap key"
+        case .epochInUse: "Activated the new wrap key"
         case .restated(let through, let end):
-            ["keys_rewrapped": .integer(Int64(through)), "keys_total": .integer(Int64(end) - 1)]
-        case .logTrimmed(let index): ["log_trimmed_through": .integer(Int64(index.raw))]
-        case .filesRewritten: ["files": "rewritten"]
-        case .epochsDropped(let epoch): ["wrap_epochs_dropped_below": .integer(Int64(epoch))]
+            .string("Re-encrypted \(through) of \(Int64(end) - 1) keys")
+        case .logTrimmed: "Removed the old keys from the log"
+        case .filesRewritten: "Rewrote the files that contained the old keys"
+        case .epochsDropped: "Destroyed the old wrap keys"
         }
     }
 }

@@ -2,7 +2,8 @@ import Configuration
 
 /// Whose data a folder holds: fixed by its first start, or by joining, in a file that people may read.
 struct FolderIdentity {
-    private static let title = "warbler 3"
+    /// The format version of the data directory. Increase it when existing data becomes unreadable.
+    private static let title = "warbler 4"
     /// Of a folder that was made without the audit partition, until it has served with it.
     private static let titleBeforeAudit = "warbler 2"
 
@@ -31,6 +32,20 @@ struct FolderIdentity {
         TextFile.read(path(in: directory)).map {
             predatesAudit(directory) ? title + $0.dropFirst(titleBeforeAudit.count) : $0
         }
+    }
+
+    /// Throws `E-NODE-VERSION` if the directory has an identity file of another format version.
+    static func checkVersion(in directory: String) throws {
+        guard let found = TextFile.read(path(in: directory))?.prefix(while: { $0 != "\n" }),
+            found != title
+        else { return }
+        throw StartFailure(
+            "E-NODE-VERSION",
+            "The data directory \(directory) has the format '\(found)', but this version of "
+                + "Warbler supports only '\(title)'. Nothing was changed. Run the version that "
+                + "created the directory, or use an empty directory.",
+            exitStatus: 78
+        )
     }
 
     /// What the folder says of itself.
@@ -65,15 +80,6 @@ struct FolderIdentity {
         }
         guard found != text else { return }
         let had = found.split(separator: "\n").map(String.init)
-        if had.first != Self.title {
-            throw StartFailure(
-                "E-NODE-VERSION",
-                "The data directory has the format '\(had.first ?? "")', but this release "
-                    + "supports only '\(Self.title)' and '\(Self.titleBeforeAudit)'. Run the "
-                    + "release that created the directory, or use an empty directory.",
-                exitStatus: 78
-            )
-        }
         for (old, new) in zip(had, lines) where old != new {
             let code =
                 switch new.split(separator: " ").first {

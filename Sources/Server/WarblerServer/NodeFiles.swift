@@ -65,8 +65,12 @@ struct NodeFiles: Sendable {
         try RebuildCheck.removeLeftovers(in: configuration.data.directory)
     }
 
-    /// One process per data folder.
+    /// Locks the data directory for this process. A directory of another format version is refused
+    /// before any file is created or changed.
     static func claimFolder(_ directory: String) throws {
+        try FolderIdentity.checkVersion(in: directory)
+        // During an interrupted quorum loss recovery, the identity file may exist only here.
+        try FolderIdentity.checkVersion(in: RecoveredFolder.path(in: directory))
         try makeFolder(directory)
         try lock(directory)
     }

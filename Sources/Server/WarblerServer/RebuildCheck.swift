@@ -55,7 +55,7 @@ struct RebuildCheck {
         }
         guard let result else {
             throw AdminFailure(
-                code: "unavailable",
+                code: "E-ADMIN-BUSY",
                 message:
                     "A rebuild check or restore drill is already running. Try again when it has finished."
             )

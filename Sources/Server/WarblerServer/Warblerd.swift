@@ -13,8 +13,9 @@ struct Warblerd: ParsableCommand {
         commandName: "warblerd",
         abstract: "Run one node of a Warbler Matrix homeserver.",
         discussion: """
-            On SIGTERM or SIGINT, the node completes the requests in flight and stops. On SIGHUP, it \
-            reloads the TLS certificate, its private key and the logging settings.
+            On SIGTERM or SIGINT, the node completes the requests in flight and stops. On SIGHUP, \
+            it reloads the TLS certificate, its private key and `logging.level`, and reopens the \
+            log file.
 
             Exit status:
               0   The node stopped normally, or the command succeeded.
@@ -47,8 +48,9 @@ struct Warblerd: ParsableCommand {
 
     @Flag(
         help: """
-            Run in benchmark mode, which disables limits and listens only on loopback addresses. A \
-            data directory created in this mode cannot be used without --bench.
+            Run in benchmark mode, which lifts the rate limits, connection limits and daily \
+            quotas, and listens only on loopback addresses. A data directory created in this mode \
+            cannot be used without --bench.
             """
     )
     var bench = false

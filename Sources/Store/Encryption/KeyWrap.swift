@@ -17,7 +17,7 @@ package struct WrappedHeader: Equatable, Sendable {
     package let id: KeyID
     /// The key's own epoch: a room key's, 0 for the rest.
     package let keyEpoch: UInt32
-    /// The epoch of the wrapping key, in the cluster's ring.
+    /// The epoch of the wrap key, in the cluster's ring.
     package let wrapEpoch: WrapEpoch
 
     package init(kind: WrappedKind, id: KeyID, keyEpoch: UInt32, wrapEpoch: WrapEpoch) {

@@ -9,7 +9,7 @@ package struct RowLayout: Hashable, Sendable, CustomStringConvertible {
     /// What this code folds. Raise it when a fold makes other rows of the same facts, or makes them
     /// under other keys: each start then folds its log anew. `Specs/Reference/Formats/Keyspace.md` lists what
     /// each number stands for.
-    package static let current = RowLayout(6)
+    package static let current = RowLayout(7)
     package var description: String { String(raw) }
 }
 

@@ -191,10 +191,12 @@ struct NodeOptions: ParsableArguments {
     }
 }
 
-/// One line on a terminal that is written over; plain lines elsewhere.
+/// A progress display: one line that is overwritten on a terminal, or one line per second elsewhere.
 final class ProgressLine {
     private let isShown: Bool
     private var width = 0
+    /// The earliest time for the next line, in monotonic milliseconds.
+    private var nextLine: UInt64 = 0
 
     init(isShown: Bool) { self.isShown = isShown }
 
@@ -205,7 +207,8 @@ final class ProgressLine {
             let blank = String(repeating: " ", count: max(0, width - text.count))
             Terminal.note("\r\(text)\(blank)")
             width = text.count
-        } else {
+        } else if monotonicMilliseconds() >= nextLine {
+            nextLine = monotonicMilliseconds() + 1_000
             Terminal.note(text + "\n")
         }
     }

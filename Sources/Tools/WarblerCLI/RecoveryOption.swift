@@ -9,7 +9,13 @@ import KeyFiles
 struct RecoveryOption: ParsableArguments {
     @Option(
         name: .customLong("recovery-file"),
-        help: ArgumentHelp("The recovery file, which contains the recovery key.", valueName: "file")
+        help: ArgumentHelp(
+            """
+            The recovery file on this machine, which contains the recovery key for backups. A \
+            relative path starts at the current directory.
+            """,
+            valueName: "file"
+        )
     )
     var path = "warbler-recovery.txt"
 

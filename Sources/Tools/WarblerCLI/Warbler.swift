@@ -10,9 +10,9 @@ struct Warbler: ParsableCommand {
         commandName: "warbler",
         abstract: "Administer a Warbler Matrix homeserver.",
         discussion: """
-            This program sends commands to a node, which is a running `warblerd` process. It uses \
-            the first target in this list that is set, and does not try another target if that one \
-            fails:
+            This program sends commands to a node, which is a running `warblerd` process. It \
+            connects to the first node in this list that is set, and does not try another node if \
+            the connection fails:
 
               1. The local node selected by --socket, $WARBLER_SOCKET, --config or
                  $WARBLER_CONFIG, in that order.
@@ -23,10 +23,12 @@ struct Warbler: ParsableCommand {
             Only root and the operating system user that runs a node can use its local socket. On \
             a remote server, your role determines which commands you can run.
 
+            Paths that begin with Specs/ or Deploy/ are relative to the Warbler source directory.
+
             Exit statuses:
               0   The command succeeded.
               1   The command failed or was refused.
-              2   A check found corrupt or inconsistent data.
+              2   A check found a problem, such as corrupt data or an unhealthy backup.
               64  The command line is invalid.
               69  The node is unreachable.
               76  The connection was lost. The command may or may not have taken effect.

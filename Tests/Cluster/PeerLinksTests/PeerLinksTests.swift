@@ -162,16 +162,25 @@ struct PeerLinksTests {
         }
     }
 
-    @Test("A node that speaks another version is refused by name, and so is its answer")
-    func otherVersion() async throws {
-        let (now, later) = (try LinkedNode(1), try LinkedNode(2, version: 7))
+    @Test("Nodes with an older or newer protocol version are refused", arguments: [UInt16(3), 7])
+    func otherVersion(version: UInt16) async throws {
+        let (now, later) = (try LinkedNode(1), try LinkedNode(2, version: version))
         try await LinkedNode.with([now, later]) {
-            try await now.desk.wait { $1.contains { $0.isFailure(.refused(.otherVersion(7))) } }
+            let theirs = Refusal.otherVersion(version)
+            try await now.desk.wait { $1.contains { $0.isFailure(.refused(theirs)) } }
             let ours = Refusal.otherVersion(LinkProtocol.version)
             try await later.desk.wait { $1.contains { $0.isFailure(.refused(ours)) } }
             // The one that refuses does not say its own version of the other.
             #expect(ours.complaint.contains("version \(LinkProtocol.version), which this node"))
         }
+    }
+
+    @Test("A join request of protocol version 3 is refused")
+    func olderJoinRequest() {
+        let error = #expect(throws: LinkFailure.self) {
+            try JoinRequest(Frame(kind: .join, body: [0, 3]), by: LinkProtocol.version)
+        }
+        #expect(error == .refused(.otherVersion(4)))
     }
 
     @Test(

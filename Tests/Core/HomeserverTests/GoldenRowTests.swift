@@ -46,6 +46,19 @@ struct GoldenRowTests {
         try check(GoldenDesks.approval, "01" + GoldenDesks.approvalHex)
     }
 
+    @Test("The key of an accessList row contains the names of the role and the listener")
+    func accessListKey() {
+        let keys = StateKeys(RowSpace(.control, .first))
+        func check(_ scope: ListScope, _ golden: String) {
+            #expect(keys.accessList(scope).bytes == bytes("000001a8") + Array(golden.utf8))
+        }
+        check(ListScope(), "role=any listener=any")
+        check(ListScope(role: .support, listener: .admin), "role=support listener=admin")
+        let roles = "owner administrator operator moderator auditor support user bot"
+        #expect(Role.allCases.map(\.name).joined(separator: " ") == roles)
+        #expect(Listener.allCases.map(\.name) == ["client", "admin", "metrics"])
+    }
+
     @Test("Rows of the record")
     func record() throws {
         try check(MonthKeys(month: 300, names: 2, details: 3), "01ac020203")

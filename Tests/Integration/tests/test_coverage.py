@@ -1,4 +1,4 @@
-"""Specs/Reference/MatrixCoverage.md says what is so."""
+"""Specs/Reference/MatrixCoverage.md agrees with the code."""
 
 import difflib
 
@@ -12,7 +12,7 @@ from harness import coverage
 def test_coverage_page_is_up_to_date(context):
     present = coverage.PAGE.read_text()
     wanted, nameless = coverage.write(present)
-    context.note(f"{len(nameless)} operations without a test by name")
+    context.note(f"{len(nameless)} operations without a direct test")
     changes = difflib.unified_diff(
         present.splitlines(), wanted.splitlines(), "the page", "what it should be", n=0, lineterm=""
     )

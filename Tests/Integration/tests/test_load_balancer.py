@@ -1,4 +1,4 @@
-"""HAProxy in front of a cluster, set up as the operations page says."""
+"""HAProxy in front of a cluster, configured as the reverse proxy guide describes."""
 
 import re
 from pathlib import Path
@@ -12,32 +12,25 @@ from harness.matrix import Client, Refused
 from harness.node import free_port
 from harness.people import finish, talk
 
-PAGE = Path(__file__).resolve().parents[3] / "Specs" / "Operations.md"
+PAGE = Path(__file__).resolve().parents[3] / "Specs" / "HowTo" / "TLSAndReverseProxy.md"
 
 
-def _backend(nodes):
-    """The example of the page, with these nodes in the place of its own."""
-    block = re.search(r"^ +backend warbler\n(?: {6,}.+\n)+", PAGE.read_text(), re.MULTILINE).group()
-    kept, servers = [], 0
-    for line in block.splitlines():
-        words = line.split()
-        if words[0] == "server":
-            servers += 1
-            if servers <= len(nodes):
-                words[1:3] = [f"n{servers}", f"127.0.0.1:{nodes[servers - 1].port}"]
-            else:
-                continue
-        kept.append(" ".join(words))
-    assert servers >= len(nodes), "the example has too few servers"
-    return "\n    ".join(kept)
+def _documented_configuration(nodes, port):
+    """Returns the example from the page, changed to serve plain HTTP on `port` and to forward to `nodes`."""
+    block = re.search(r"^```haproxy\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL).group(1)
+    block, binds = re.subn(r"(?m)^( +bind) .+", rf"\1 127.0.0.1:{port}", block)
+    ports = iter(node.port for node in nodes)
+    block, servers = re.subn(r"(?m)^( +server \S+) \S+", lambda line: f"{line[1]} 127.0.0.1:{next(ports)}", block)
+    assert (binds, servers) == (1, len(nodes)), "the example needs one listener and one server for each node"
+    # Extend the harness's `defaults` section, because a second one would reset its log settings.
+    return block.removeprefix("defaults\n")
 
 
 class Balancer(HAProxy):
-    """HAProxy on this port, before these nodes."""
+    """An HAProxy process that listens on `port` and forwards to `nodes`."""
 
     def __init__(self, context, nodes, port):
-        front = f"frontend clients\n    bind 127.0.0.1:{port}\n    default_backend warbler\n"
-        super().__init__(context.scratch, front + _backend(list(nodes)))
+        super().__init__(context.scratch, _documented_configuration(list(nodes), port))
         self.port = port
 
     def answers(self):

@@ -54,6 +54,21 @@ def test_deploy_run_starts_from_cron_without_swift_or_a_login_session(context):
         config.write_text(text.replace(place, f'{place.partition(":")[0]}: "{gone}"'))
         done = run()
         assert done.returncode == 0 and "Warbler is running" in done.stdout, done.stdout + done.stderr
+        # An edited configuration causes a restart, unless it is invalid.
+        text, before = config.read_text(), run("--status").stdout.splitlines()[0]
+        assert "no restart is needed" in run().stdout
+        config.write_text(text + "unknown_section: 1\n")
+        assert run().returncode == 1
+        config.write_text(text)
+        assert run("--status").stdout.splitlines()[0] == before
+        assert run().returncode == 0
+        assert run("--status").stdout.splitlines()[0] != before
+        # A failed restore does not leave the configuration pointing to an empty data directory.
+        assert run("--stop").returncode == 0
+        (home / "recovery").write_text("not a recovery key\n")
+        done = run("--restore", str(home / "recovery"), "--data", str(home / "restored"))
+        assert done.returncode == 1 and "Updated the configuration" in done.stdout, done.stdout + done.stderr
+        assert config.read_text() == text
     finally:
         run("--stop")
 

@@ -71,7 +71,7 @@ def test_snapshot_restores_a_server_with_its_sessions(context):
     # The displayed end of a snapshot is a valid restore point.
     at_end = restore(context.node("at-end", settings=FEW), key, file, moment)
     assert at_end.returncode == 0, at_end.stderr
-    assert json.loads(at_end.stdout)["timestamp"] == made["timestamp"]
+    assert json.loads(at_end.stdout)["result"]["timestamp"] == made["timestamp"]
 
     checked = subprocess.run(
         [binary("warbler"), "snapshot", "check", str(file), "--recovery-file", str(key), "--json"],

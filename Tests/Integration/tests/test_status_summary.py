@@ -1,6 +1,7 @@
 """The summary that `warbler status` prints, and the formatting of sizes, durations and times."""
 
 import json
+import os
 import re
 from datetime import datetime, timezone
 
@@ -75,3 +76,19 @@ def test_status_reports_a_failed_node_and_a_lost_quorum(context):
     wait_for("degraded: 1 node down", "2 of 3 nodes up, quorum available, tolerates 0 more node failures")
     b.kill()
     wait_for("not ready: no quorum", "1 of 3 nodes up, quorum lost")
+
+
+def test_hung_backup_targets_do_not_hide_the_state_of_another_target(context):
+    node = context.node(settings=SETTINGS).start()
+    targets = [context.scratch / name for name in "abc"]
+    for target in targets:
+        node.cli("backup", "start", str(target), "--recovery-file", str(context.scratch / "recovery"))
+    eventually(lambda: node.status()["backup"]["healthy"], "all backups are healthy")
+    # Opening a FIFO blocks, as opening a file on an unresponsive network file system does.
+    for target in targets[:2]:
+        os.mkfifo(target / "fifo")
+        (target / "fifo").rename(target / "backup-id")
+    # The second call finds the checks of the first call still running.
+    for _ in range(2):
+        errors = [row["error"] for row in node.status()["backup"]["targets"]]
+        assert all(errors[:2]) and errors[2] is None, errors

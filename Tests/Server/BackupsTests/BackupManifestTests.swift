@@ -46,14 +46,14 @@ struct BackupManifestTests {
         #expect(read == written)
     }
 
-    @Test("One of an earlier version is read, and proves what it had then", arguments: [1, 2, 3])
-    func earlier(version: UInt8) throws {
+    @Test("One of an earlier version is read, and proves what it had then", arguments: 1...4)
+    func earlier(version: Int) throws {
         let written = try manifest()
         var body = Array(try written.signed(by: signer).dropLast(BackupSigner.signatureCount))
         // The first ended before the keys and the clocks, the second before the files, the third before the checkpoint.
-        #expect(body.suffix(5) == [0, 0, 0, 0, 0] && body[9] == 4)
-        body.removeLast([5, 3, 1][Int(version) - 1])
-        body[9] = version
+        #expect(body.suffix(5) == [0, 0, 0, 0, 0] && body[9] == 5)
+        body.removeLast([5, 3, 1, 0][version - 1])
+        body[9] = UInt8(version)
         let old = try BackupManifest(body + signer.signature(of: body), signedBy: signer.publicKey)
         #expect(old == written)
     }

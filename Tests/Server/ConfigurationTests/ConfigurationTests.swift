@@ -48,7 +48,7 @@ struct ConfigurationTests {
             for setting in section.settings {
                 let key = setting.path.dropFirst(section.name.count + 1)
                 #expect(text.contains("  \(key): "), "\(setting.path)")
-                #expect(!setting.documentation.isEmpty || key.hasSuffix("_burst"))
+                #expect(!setting.documentation.isEmpty)
             }
         }
     }
@@ -238,6 +238,15 @@ struct ConfigurationTests {
             overrides: [("server.name", "flag.example")]
         )
         #expect(flagged.configuration.server.name == "flag.example")
+    }
+
+    @Test("An override can give a list in YAML brackets")
+    func bracketedListOverride() {
+        let proxies = "network.trusted_proxies"
+        let valid = load("", overrides: [(proxies, #"["10.0.0.1", 10.0.0.2]"#)])
+        #expect(valid.complaints == [])
+        #expect(valid.configuration.network.trustedProxies.count == 2)
+        #expect(load("", overrides: [("keys.command", "[unclosed")]).complaints.count == 1)
     }
 
     @Test("A misspelt variable is an error too")

@@ -17,7 +17,7 @@ package struct PeerAddress: Hashable, Sendable, CustomStringConvertible {
 package enum LinkProtocol {
     /// Nodes talk only to those of the same version. Raise it when a frame changes; messages have versions of
     /// their own.
-    package static let version: UInt16 = 3
+    package static let version: UInt16 = 4
 }
 
 /// The first that a node says on a connection that it made. Its own key came with TLS.

@@ -79,7 +79,7 @@ package enum AccessAction: String, CaseIterable, Sendable {
         case .bench:
             "Use the benchmark endpoints, which exist only if the server runs with `--bench`."
         case .ownAccess:
-            "Check your own permissions and fetch audit entry hashes as a witness."
+            "Check your own permissions, and fetch the hashes that reveal audit log tampering."
         case .readCluster:
             "View the status of nodes, the cluster, encryption keys and backups."
         case .manageCluster:

@@ -31,7 +31,8 @@ package struct ListScope: Sendable, Hashable {
         self.listener = listener
     }
 
-    /// `support at admin`. Its row goes by it.
+    /// The scope as text, such as `role=support listener=admin`. This text is also the key of the
+    /// `accessList` row, so changing it or a role or listener name requires a new `RowLayout`.
     package var name: String { "role=\(role?.name ?? "any") listener=\(listener?.name ?? "any")" }
 
     func encode(into writer: inout ByteWriter) {
@@ -163,7 +164,7 @@ package struct AccessLists: Sendable {
 }
 
 extension StateKeys {
-    func accessList(_ scope: ListScope) -> RowKey<AccessList> {
+    package func accessList(_ scope: ListScope) -> RowKey<AccessList> {
         RowKey(key(.accessList).last(scope.name))
     }
     var accessLists: RowPrefix<AccessList> { RowPrefix(key(.accessList)) }

@@ -97,7 +97,7 @@ struct ClusterView: Sendable {
         let lost = picture.withoutQuorum.count
         let settings = links.compareSettings()
         let missing = filesMissing(picture)
-        let record = record(nodes)
+        let record = record(members)
         let next =
             missing.values.contains { $0 > 0 } && members.count > 2 && members.count == up
             ? "Wait until no media files are missing before you remove a node."

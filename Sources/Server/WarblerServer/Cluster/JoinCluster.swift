@@ -170,7 +170,7 @@ struct JoinCluster {
             return try SnapshotReader(seed.snapshot, with: recovery.opener)
         } catch {
             throw StartFailure(
-                "E-SNAPSHOT-READ",
+                ArchiveError.versionCode(of: error) ?? "E-SNAPSHOT-READ",
                 "Cannot read the snapshot \(seed.snapshot): \(error)",
                 exitStatus: 78
             )

@@ -35,7 +35,7 @@ extension AdminCommands {
             !given.contains(where: \.isNewline)
         else {
             throw AdminFailure(
-                code: "invalid",
+                code: "E-ADMIN-ARGUMENT",
                 message: "The backup target must be an absolute path or an rclone remote "
                     + "(NAME:PATH), and must not contain control characters."
             )
@@ -132,7 +132,7 @@ extension AdminCommands {
             return (path, id)
         } catch {
             throw AdminFailure(
-                code: "E-BACKUP-TARGET",
+                code: ArchiveError.versionCode(of: error) ?? "E-BACKUP-TARGET",
                 message: "Cannot use the backup target \(given): \(error)"
             )
         }
@@ -158,7 +158,12 @@ extension AdminCommands {
     func backupStatus(of target: String? = nil) throws(AdminFailure) -> AdminValue {
         let plans = try backupPlans()
         let drills = try reading { try plans.map { try self.drills(of: $0.target, $0.plan) } }
-        let rows = zip(plans, drills).map { row($0.target, $0.plan, $1) }
+        // All targets share one deadline, so that several unresponsive targets delay the command once.
+        let deadline = DispatchTime.now() + .seconds(Self.patienceSeconds)
+        let checks = plans.map { startCheck(of: $0.target, $0.plan, deadline: deadline) }
+        let rows = plans.indices.map {
+            row(plans[$0].target, plans[$0].plan, checks[$0](), drills[$0])
+        }
         let beginning = try reading { try source.beginning() }
         var members: [AdminValue.Member] = [
             .init(
@@ -211,17 +216,21 @@ extension AdminCommands {
         var trouble: String?
     }
 
-    private func look(at target: String, _ plan: BackupPlan) -> Found {
-        // `status` and `backup status` can run concurrently. Waiting for the other one is not a failure.
-        let deadline = DispatchTime.now() + .seconds(Self.patienceSeconds)
-        while !shipper.beginLook(at: target) {
-            guard .now() < deadline else { return Found(trouble: "the target is not responding") }
-            usleep(20_000)
-        }
+    /// Reads a target's state in the background. The returned function waits until `deadline`.
+    private func startCheck(
+        of target: String,
+        _ plan: BackupPlan,
+        deadline: DispatchTime
+    ) -> () -> Found {
         let done = DispatchSemaphore(value: 0)
         let (source, signer) = (self.source, try? self.source.signer.publicKey)
         let found = Shared<Found?>(nil)
-        DispatchQueue.global(qos: .utility).async { [shipper] in
+        DispatchQueue(label: "backup-check").async { [shipper] in
+            // Only one check of a target runs at a time, so a hung target blocks only one thread.
+            while !shipper.beginLook(at: target) {
+                guard .now() < deadline else { return }
+                usleep(20_000)
+            }
             defer { shipper.endLook(at: target) }
             var seen = Found()
             do {
@@ -237,14 +246,18 @@ extension AdminCommands {
             found.withLock { $0 = seen }
             done.signal()
         }
-        guard done.wait(timeout: .now() + .seconds(Self.patienceSeconds)) == .success else {
-            return Found(trouble: "the target is not responding")
+        return {
+            _ = done.wait(timeout: deadline)
+            return found.withLock { $0 } ?? Found(trouble: "the target is not responding")
         }
-        return found.withLock { $0 } ?? Found()
     }
 
-    private func row(_ target: String, _ plan: BackupPlan, _ drills: Drills) -> AdminValue {
-        let found = look(at: target, plan)
+    private func row(
+        _ target: String,
+        _ plan: BackupPlan,
+        _ found: Found,
+        _ drills: Drills
+    ) -> AdminValue {
         let trouble =
             shipper.trouble(of: target) ?? found.trouble
             ?? (drills.trouble.isEmpty ? nil : drills.trouble)

@@ -32,7 +32,7 @@ extension AdminCommands {
         let recipient = try recipient(in: request)
         guard path.hasPrefix("/") else {
             throw AdminFailure(
-                code: "invalid",
+                code: "E-ADMIN-ARGUMENT",
                 message: "The snapshot file must be an absolute path."
             )
         }
@@ -93,7 +93,7 @@ extension AdminCommands {
         guard let bytes = hexadecimalBytes(key), let recipient = try? RecoveryRecipient(bytes)
         else {
             throw AdminFailure(
-                code: "invalid",
+                code: "E-ADMIN-ARGUMENT",
                 message: "The `recipient` argument is not the public key of a recovery key."
             )
         }

@@ -148,7 +148,7 @@ final class BackupDrills: Sendable {
         }
         guard case .answered = outcome else {
             throw AdminFailure(
-                code: "unavailable",
+                code: "E-ADMIN-UNKNOWN",
                 message: "The result of the restore drill could not be recorded (\(outcome)). "
                     + "Check `warbler cluster status`, then run the drill again."
             )

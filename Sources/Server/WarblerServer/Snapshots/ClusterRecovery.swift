@@ -50,7 +50,7 @@ struct ClusterRecovery: Sendable {
             }
             if let result { return result }
             throw AdminFailure(
-                code: "unavailable",
+                code: "E-ADMIN-BUSY",
                 message: "Quorum loss recovery is already in progress on this node."
             )
         } catch { throw AdminCommands.failure(error) }

@@ -59,7 +59,11 @@ struct RestoreCluster {
             result = try restore(from: place, with: recovery)
         } catch let error as ArchiveError {
             let code = if case .otherKey = error { "E-SNAPSHOT-KEY" } else { "E-SNAPSHOT-READ" }
-            throw StartFailure(code, "Nothing was restored from \(place): \(error)", exitStatus: 78)
+            throw StartFailure(
+                ArchiveError.versionCode(of: error) ?? code,
+                "Nothing was restored from \(place): \(error)",
+                exitStatus: 78
+            )
         } catch let error as SystemFailure {
             throw StartFailure("E-SNAPSHOT-READ", "\(error)", exitStatus: 74)
         } catch { throw StartFailure(error) }
@@ -75,7 +79,7 @@ struct RestoreCluster {
             {
                 // The latest moment may be there.
                 throw StartFailure(
-                    "E-SNAPSHOT-READ",
+                    ArchiveError.versionCode(of: error) ?? "E-SNAPSHOT-READ",
                     "Cannot read the backup target \(target): \(error). To restore "
                         + "from a different source, specify it with --from.",
                     exitStatus: 78

@@ -43,20 +43,21 @@ struct RecordOptions: ParsableArguments {
 struct AuditList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "List the most recent audit entries that match the filters, oldest first.",
+        abstract: "List the most recent audit entries that match the filters.",
         discussion: """
-            If older entries remain to be searched, the command prints the --before value for the \
-            next page. Personal data is shown as (erased) if its retention period has ended or \
-            its user was erased. It is shown as (encrypted) if you read an export that was \
-            created without --include-identities.
+            The entries are printed in chronological order. If older entries remain to be \
+            searched, the command prints the --before value for the next page. Personal data is \
+            shown as (erased) if its retention period has ended or its user was erased. It is \
+            shown as (encrypted) if you read an export that was created without \
+            --include-identities.
             """
     )
 
     @Option(
         help: ArgumentHelp(
             """
-            Show only entries in which this user is the actor, the approver or the subject. \
-            Accepts a user name, a full user ID or a Unix user name.
+            Show only entries in which this user performed the action, approved it or was affected \
+            by it. Accepts a user name, a full user ID or a Unix user name.
             """,
             valueName: "name"
         )

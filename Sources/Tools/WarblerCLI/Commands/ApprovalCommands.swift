@@ -6,10 +6,11 @@ struct ApprovalCommands: ParsableCommand {
         commandName: "approval",
         abstract: "Review erasure requests that need two-person approval.",
         discussion: """
-            After `warbler login`, the commands `warbler user deactivate --erase` and `warbler \
-            keys shred-room` only create a request. Another user with the same permission must \
-            approve it. If there is no eligible approver, the requester can approve the request \
-            after 24 hours. A request expires after seven days.
+            After `warbler login`, the commands `warbler user deactivate --erase` and \
+            `warbler keys shred-room` only create a request. Another user with the same permission \
+            must approve it. An account and its provisioner (see `warbler role list --help`) \
+            cannot approve each other's requests. If there is no eligible approver, the requester \
+            can approve the request after 24 hours. A request expires after seven days.
 
             Commands on a node's local admin socket need no approval.
             """,
@@ -53,7 +54,10 @@ struct ApprovalApprove: ParsableCommand {
 
     @Argument(help: "The request ID, as shown by `warbler approval list`.") var id: String
     @Argument(
-        help: "The full user ID or room ID to erase. As a safety check, it must match the request."
+        help: """
+            The full user ID or room ID to erase. It must match the request. The command asks for \
+            no other confirmation.
+            """
     )
     var target: String
     @OptionGroup var node: NodeOptions

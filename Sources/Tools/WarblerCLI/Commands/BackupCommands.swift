@@ -8,10 +8,10 @@ struct BackupCommands: ParsableCommand {
         commandName: "backup",
         abstract: "Manage continuous encrypted backups for point-in-time recovery.",
         discussion: """
-            The cluster copies new data to each backup target within seconds. A target is either \
-            a directory that is mounted at the same path on every node, or an rclone remote (S3, \
-            SFTP and others). Write a remote as NAME:PATH, and create it first with `rclone \
-            config`.
+            The cluster copies new data to each backup target within seconds. A target is either a \
+            directory that is mounted at the same path on every node, or an rclone remote (S3, \
+            SFTP and others). Write a remote as NAME:PATH, and create it first with \
+            `rclone config`. A backup keeps the complete history, so it grows continuously.
 
             Backups are encrypted. A restore requires the recovery key, which is stored in the \
             recovery file and not in the cluster. To restore the latest data, or the data as of \
@@ -36,9 +36,9 @@ struct BackupStart: ParsableCommand {
             also writes the location of the target to the recovery file, including the \
             credentials of an rclone remote.
 
-            The backup runs in the background and continues after a restart. If the target is \
-            already in use, the command updates its rclone credentials and prints the backup \
-            status.
+            The backup runs in the background and continues after a restart. If this cluster \
+            already backs up to the target, the command updates its rclone credentials and prints \
+            the backup status.
             """
     )
 
@@ -90,8 +90,9 @@ struct BackupStatus: ParsableCommand {
             target. Lost files are uploaded files of which no node has an intact copy.
 
             A target is healthy if its first backup is complete, it is less than 30 seconds \
-            behind, and it has no error. A failed or overdue restore drill counts as an error. A \
-            drill is `partial` if there was not enough disk space to test every partition.
+            behind, and it has no error. It is an error if the last restore drill failed, or if \
+            none has run for 15 days. A drill is `partial` if there was not enough disk space to \
+            test every partition.
 
             Exits with status 0 if all targets are healthy. Exits with status 2 if a target is \
             unhealthy or no target is configured.
@@ -128,7 +129,10 @@ struct BackupVerify: ParsableCommand {
     )
 
     @Argument(
-        help: "The backup target to verify. Defaults to the first target in the recovery file."
+        help: """
+            The backup target to verify. Defaults to the first target in the recovery file. A \
+            restore defaults to the target with the newest data, so verify each target.
+            """
     )
     var target: String?
     @OptionGroup var recovery: RecoveryOption

@@ -10,7 +10,8 @@ struct ClusterCommands: ParsableCommand {
             and each partition is replicated with the Raft consensus protocol. One node is the \
             partition's leader, and one, three or five nodes are its voters. A write needs a \
             quorum, which is a majority of the voters. A cluster of three nodes therefore \
-            tolerates the failure of one node, and failover is automatic.
+            tolerates the failure of one node, and failover is automatic. A cluster of two nodes \
+            has only one voter, and stops if that voter fails.
 
             A stopped node remains a member of the cluster until you run `warbler cluster remove`.
             """,
@@ -54,8 +55,9 @@ struct ClusterAdd: ParsableCommand {
             and expires after 24 hours. Keep it secret, because a node that joins receives all \
             data and encryption keys.
 
-            When you add the first node, this node starts to listen for cluster traffic, on port \
-            8449 if that port is free. Allow the other nodes to reach the port.
+            When you add the second node of a cluster, this node starts to listen for cluster \
+            traffic (mutual TLS) on the first free port from 8449 upwards. Allow the other nodes \
+            to reach the port.
             """
     )
 
@@ -146,8 +148,9 @@ struct ClusterRemove: ParsableCommand {
         abstract: "Remove a node from the cluster permanently.",
         discussion: """
             The removed node destroys its encryption keys, which makes its copy of the data \
-            unreadable, and then exits. If the node is running, leave it running until it exits. \
-            Its machine can join again as a new node with an empty data directory.
+            unreadable, and then exits. If the node is running, leave it running until it exits. A \
+            node that is stopped or unreachable keeps its keys until it contacts the cluster \
+            again. The machine can join again as a new node.
 
             The command is refused if a partition would lose its quorum, or if the remaining nodes \
             do not have enough copies of the uploaded media yet.
@@ -249,9 +252,9 @@ struct ClusterRecover: ParsableCommand {
             Without --yes, the command changes nothing. It reports the time up to which the data \
             is complete and the number of log entries that may be missing.
 
-            With --yes, the node recovers and restarts. It keeps its previous data for one week. \
-            The other nodes cannot return with their old data; add them as new nodes with `warbler \
-            cluster add`.
+            With --yes, the node recovers and restarts. It keeps its previous data for one week, \
+            as before-recovery-* in the data directory. The other nodes cannot return with their \
+            old data; add them as new nodes with `warbler cluster add`.
             """
     )
 

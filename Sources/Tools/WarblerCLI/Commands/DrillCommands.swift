@@ -136,9 +136,11 @@ struct BackupReport: ParsableCommand {
             The report is plain text and is intended for auditors. It states whether the backup \
             could be restored, what the drill tested, and when the recovery key was last tested.
 
-            With --check, the command verifies the signature of a saved report against the public \
-            key in the recovery file. This does not require a running node. The command exits \
-            with status 0 if the signature is valid, and with status 2 if it is not.
+            With --check, the command verifies the signature of a saved report against the \
+            cluster's public signing key, which is stored in the recovery file. That file also \
+            contains the secret recovery key, so do not give it to an auditor. The check does not \
+            require a running node. The command exits with status 0 if the signature is valid, and \
+            with status 2 if it is not.
             """
     )
 

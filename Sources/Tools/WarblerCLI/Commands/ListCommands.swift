@@ -6,16 +6,17 @@ import KeyFiles
 struct ListOptions: ParsableArguments {
     @Option(
         help: """
-            Select the rules for accounts with this role. By default, select the rules for all \
-            requests, including those without a login.
+            Select the scope for accounts with this role. By default, select the scope that \
+            applies to all requests, including those without a login.
             """
     )
     var role: String?
     @Option(
         help:
             """
-            Select the rules for one kind of traffic: client (Matrix API and web pages), admin \
-            (remote CLI) or metrics. By default, select the rules for all three.
+            Select the scope for one kind of traffic, on any port: client (Matrix API and web \
+            pages), admin (remote CLI) or metrics. By default, select the separate scope that \
+            applies to all traffic.
             """
     )
     var listener: String?
@@ -27,7 +28,8 @@ struct ListOptions: ParsableArguments {
         precedence over an allow rule. IP rules never apply to a node's local admin socket.
 
         If a remote change would lock you out, it takes effect but is reverted after 60 seconds. \
-        To keep it, run `warbler access confirm` from an allowed address within that time.
+        To keep it, an owner must run `warbler access confirm` remotely from an allowed address \
+        within that time.
         """
 
     func change(_ edit: String, _ networks: [String] = []) throws {
@@ -99,7 +101,8 @@ struct AccessRemove: ParsableCommand {
         discussion: """
             An allowlist that becomes empty rejects all requests in its scope. To remove the \
             allowlist itself, use `warbler access clear`. A network that is on both lists is \
-            removed only from the denylist.
+            removed only from the denylist; repeat the command to remove it from the allowlist \
+            too.
 
             \(ListOptions.rules)
             """
@@ -129,10 +132,11 @@ struct AccessClear: ParsableCommand {
 struct AccessConfirm: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "confirm",
-        abstract: "Keep an IP rule change that locked you out and would otherwise be reverted.",
+        abstract: "Keep an IP rule change that blocks the address from which it was made.",
         discussion: """
-            Run this command within 60 seconds of the change, as an owner who is logged in with \
-            `warbler login` from an address that the new rules allow.
+            Such a change is reverted after 60 seconds. Run this command within that time, as an \
+            owner who is logged in with `warbler login` from an address that the new rules allow. \
+            The command does not work on the local admin socket; repeat the change there instead.
             """
     )
 

@@ -48,7 +48,7 @@ struct ExplainCommand: ParsableCommand {
         var lines = ["\(entry.code): \(entry.title)", "", wrapped(entry.meaning), ""]
         lines.append(wrapped("What to do: " + entry.remedy))
         if let status = entry.exitStatus {
-            lines += ["", "The server exits with status \(status)."]
+            lines += ["", "If this error stops `warblerd`, the exit status is \(status)."]
         }
         return lines.joined(separator: "\n")
     }
@@ -68,7 +68,8 @@ struct ConfigCommands: ParsableCommand {
         commandName: "config",
         abstract: "Validate, print and edit configuration files.",
         discussion: """
-            These commands work on local files and do not need a running node.
+            These commands work on local files and do not need a running node. They ignore \
+            --socket.
             """,
         subcommands: [ConfigCheck.self, ConfigShow.self, ConfigDefault.self, ConfigSet.self]
     )
@@ -90,7 +91,10 @@ struct ConfigCheck: ParsableCommand {
 
     @Argument(
         help:
-            "The configuration file. If omitted, the local node's file is used (see `warbler --help`)."
+            """
+            The configuration file. It overrides --config. If both are omitted, the local \
+            node's file is used (see `warbler --help`).
+            """
     ) var file: String?
     @OptionGroup var node: NodeOptions
 
@@ -140,7 +144,10 @@ struct ConfigShow: ParsableCommand {
 
     @Argument(
         help:
-            "The configuration file. If omitted, the local node's file is used (see `warbler --help`)."
+            """
+            The configuration file. It overrides --config. If both are omitted, the local \
+            node's file is used (see `warbler --help`).
+            """
     ) var file: String?
     @OptionGroup var node: NodeOptions
 

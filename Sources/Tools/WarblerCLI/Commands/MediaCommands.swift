@@ -17,7 +17,8 @@ struct MediaCommands: ParsableCommand {
 struct MediaList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "List up to 1000 files that a user uploaded."
+        abstract: "List the files that a user uploaded.",
+        discussion: "The command lists only the first 1000 files, in the order of their IDs."
     )
 
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var user: String
@@ -59,7 +60,11 @@ struct MediaRelease: ParsableCommand {
 struct MediaPurge: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "purge",
-        abstract: "Permanently delete one file, or all files of a user, from all nodes and backups."
+        abstract: "Permanently delete one file, or all files of a user.",
+        discussion: """
+            The command does not ask for confirmation. It deletes the files from all nodes and \
+            active backup targets. Existing snapshots and stopped backups keep their copies.
+            """
     )
 
     @Argument(help: "The content URI of the file: mxc://SERVER/ID.") var uri: String?

@@ -7,9 +7,11 @@ struct KeysCommands: ParsableCommand {
         abstract: "Show, rotate and destroy the keys that encrypt data at rest.",
         discussion: """
             Warbler encrypts stored data twice. A data key, which is separate for each node, \
-            encrypts the database files. In addition, each room has a content key that encrypts \
-            its messages. Content keys are stored encrypted with the cluster's wrap key. Each \
-            version of the data key or the wrap key has a number, which is called its epoch.
+            encrypts the database files. In addition, each room and each user has a content key \
+            that encrypts their data. Content keys are stored encrypted with the cluster's wrap \
+            key, which changes after every erasure. Data keys and wrap keys are stored in key ring \
+            files, which the node's root key encrypts. Each version of the data key or the wrap \
+            key has a number, which is called its epoch.
 
             These keys are unrelated to the end-to-end encryption keys of Matrix clients.
             """,
@@ -40,8 +42,8 @@ struct KeysRotate: ParsableCommand {
         abstract: "Rotate this node's data key without downtime.",
         discussion: """
             New database files are encrypted with the new key. Existing files keep their old key \
-            until the database rewrites them during compaction. Each node also rotates its data \
-            key automatically, at the interval set by `keys.rotation_days`.
+            until the database rewrites them in the background (compaction). Each node also \
+            rotates its data key automatically, at the interval set by `keys.rotation_days`.
             """
     )
 
@@ -55,9 +57,10 @@ struct KeysShredRoom: ParsableCommand {
         commandName: "shred-room",
         abstract: "Permanently erase a room's messages by destroying its content key.",
         discussion: """
-            This operation, also called crypto-shredding, cannot be undone. The server can no \
-            longer decrypt the room's messages. Copies that clients have already downloaded are \
-            not affected.
+            This operation, also called crypto-shredding, cannot be undone on this server. The \
+            server can no longer decrypt the room's messages. Backup targets keep the key for 7 \
+            days. Existing snapshots, stopped backups and copies that clients have already \
+            downloaded are not affected.
 
             The command waits for up to 60 seconds. The result "unrecoverable" means that the key \
             cannot be recovered from any node's disk. The result "destroyed" means that the key is \
@@ -88,12 +91,14 @@ struct LogCommands: ParsableCommand {
         discussion: """
             Warbler writes every change as an entry in a Raft log, and applies the entries to the \
             state store, which is the database that serves reads. Each partition of the data has \
-            its own log. These commands do not read the diagnostic server log. To read the audit \
-            log, use `warbler audit`.
+            its own log. Partition 0 stores cluster-wide settings, the other numbered partitions \
+            store users and rooms, `keys` stores the content keys, and `audit` stores the audit \
+            log. These commands do not read the diagnostic server log. To read the audit log, use \
+            `warbler audit`.
 
             `verify` and `inspect` work on a running or a stopped node. `digest` requires a \
-            running node, and `accept-loss` requires a stopped node. To use a stopped node, select \
-            it by its configuration file.
+            running node, and `accept-loss` requires a stopped node. To use a stopped node, pass \
+            its configuration file with --config.
             """,
         subcommands: [LogVerify.self, LogInspect.self, LogDigest.self, LogAcceptLoss.self]
     )
@@ -152,9 +157,11 @@ struct LogInspect: ParsableCommand {
         commandName: "inspect",
         abstract: "List the metadata of a partition's log entries.",
         discussion: """
-            The output shows each entry's index, Raft term, kind, timestamp, size and chain hash, \
-            and the types of the changes ("facts") that it contains. It never shows message \
-            content. A blank entry is one whose body is no longer stored.
+            The output shows each entry's index, Raft term (election number), kind, timestamp, \
+            size and chain hash (a hash that also covers all earlier entries). It lists the types \
+            of the entry's changes as "facts". It never shows message content. A blank entry has \
+            no body, because the body was temporary data that has been pruned, or because its loss \
+            was accepted.
             """
     )
 
@@ -208,8 +215,10 @@ struct LogAcceptLoss: ParsableCommand {
         name: .customLong("confirm-loss"),
         parsing: .upToNextOption,
         help: ArgumentHelp(
-            "The IDs of the losses to accept, as printed by `warbler log verify`. For example, "
-                + "12:6-9 means entries 6 to 9 of partition 12.",
+            """
+            The IDs of the losses to accept, separated by spaces, as printed by \
+            `warbler log verify`. For example, 12:6-9 means entries 6 to 9 of partition 12.
+            """,
             valueName: "id"
         )
     )
@@ -241,7 +250,9 @@ struct LogAcceptLoss: ParsableCommand {
 struct RebuildCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebuild",
-        abstract: "Check the state store by rebuilding a temporary copy from the log.",
+        abstract: """
+            Check the state store against a temporary rebuild from the log, without changing it.
+            """,
         discussion: """
             The state store is the database that serves reads. This command replays the complete \
             log into a temporary state store and compares the two. It does not change or replace \

@@ -15,10 +15,12 @@ struct RoleCommands: ParsableCommand {
               auditor        has read-only access, including the audit log
               support        unlocks and recovers accounts with the role user or bot
               user           uses Matrix only (the default)
-              bot            like user, but can have separate IP rules
+              bot            like user; lets you give bots their own IP rules
 
-            A role's permissions apply only after `warbler login`, never in a Matrix client. \
-            Specs/Reference/Permissions.md lists the permissions of each role.
+            A role's permissions apply only after `warbler login`, never in a Matrix client. No \
+            role can start a backup, export a snapshot, add a node or recover from data or quorum \
+            loss; run those commands on a node. Specs/Reference/Permissions.md lists the \
+            permissions of each role.
             """,
         subcommands: [RoleAssign.self, RoleList.self]
     )
@@ -59,8 +61,8 @@ struct RoleList: ParsableCommand {
             The output shows the OIDC or LDAP provider whose groups granted the role, if any. It \
             also shows the account's provisioners: the administrators who remotely created the \
             account, reset its credentials, linked an identity to it or assigned its role. A \
-            provisioner could control the account, so the two cannot approve each other's erasure \
-            requests.
+            provisioner could control the account, so an account and its provisioner cannot \
+            approve each other's erasure requests.
             """
     )
 
@@ -97,7 +99,10 @@ struct AccessExplain: ParsableCommand {
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var user: String
     @Argument(
         help: ArgumentHelp(
-            "A command (such as user lock) or a permission (such as users.erase).",
+            """
+            A command (such as user lock) or a permission (such as users.erase). \
+            Specs/Reference/Permissions.md lists the permissions.
+            """,
             valueName: "command-or-permission"
         )
     )

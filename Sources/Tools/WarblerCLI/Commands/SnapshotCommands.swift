@@ -109,7 +109,8 @@ func readThrough<Source: RestoreSource & ~Copyable>(_ source: inout Source) thro
 func checkBackup(at place: String, json: Bool, _ body: () throws -> AdminValue) throws {
     let result: AdminValue
     do { result = try body() } catch {
-        throw Outcome.fail("Verification of \(place) failed: \(error)", Outcome.damaged)
+        let code = ArchiveError.versionCode(of: error).map { "\($0): " } ?? ""
+        throw Outcome.fail("\(code)Verification of \(place) failed: \(error)", Outcome.damaged)
     }
     Terminal.show(json ? result.json(indented: true) : Report.text(result))
 }

@@ -21,8 +21,9 @@ struct StatusCommand: ParsableCommand {
     @Flag(
         help: """
             Also list the partitions, into which the data is divided. Each row shows whether this \
-            node is the leader, the Raft term, and the indexes of the last stored, committed and \
-            applied log entries.
+            node is the leader, the Raft term (election number), and the indexes of the last log \
+            entries that are stored here, committed (stored by a quorum) and applied to the state \
+            store.
             """
     )
     var partitions = false

@@ -52,8 +52,8 @@ struct UserCreate: ParsableCommand {
     var displayName: String?
     @Flag(
         help: """
-            Assign the role `owner`. By default, an owner must set up two-factor authentication at \
-            the first login.
+            Assign the role `owner` (not `administrator`). If the server has a login page, an \
+            owner must by default set up two-factor authentication at the first login.
             """
     ) var admin = false
     @OptionGroup var password: PasswordOptions
@@ -110,8 +110,9 @@ struct UserResetPassword: ParsableCommand {
         abstract: "Set a new password and revoke the account's other credentials.",
         discussion: """
             This command logs out all devices and browsers. It removes app passwords, second \
-            factors, recovery codes, and the single sign-on and LDAP identities that the user linked. \
-            It prompts for the password, or reads it from standard input.
+            factors, recovery codes, and the single sign-on and LDAP identities that the user \
+            linked. An identity that created the account, or that an administrator linked, stays \
+            linked. It prompts for the password, or reads it from standard input.
             """
     )
 
@@ -142,8 +143,9 @@ struct UserDeactivate: ParsableCommand {
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @Flag(
         help: """
-            Also erase the user's messages and files by destroying the user's encryption key on the \
-            server. This cannot be undone.
+            Also erase the user's messages and files by destroying the user's content key. This \
+            cannot be undone on this server. Backup targets keep the key for 7 days, and existing \
+            snapshots and stopped backups keep it indefinitely.
             """
     ) var erase = false
     @Flag(help: "Do not ask for confirmation.") var yes = false
@@ -183,8 +185,8 @@ struct UserInvite: ParsableCommand {
     ) var name: String
     @Flag(
         help: """
-            Assign the role `owner`. By default, an owner must set up two-factor authentication at \
-            the first login.
+            Assign the role `owner` (not `administrator`). If the server has a login page, an \
+            owner must by default set up two-factor authentication at the first login.
             """
     ) var admin = false
     @OptionGroup var node: NodeOptions
@@ -202,11 +204,13 @@ struct UserRecover: ParsableCommand {
         commandName: "recover",
         abstract: "Recover an account that was compromised or whose user lost the second factor.",
         discussion: """
-            This command logs out all devices and browsers. It removes the password, app passwords, \
-            second factors, recovery codes, and the single sign-on and LDAP identities that the \
-            user linked. It then prints a single-use link, valid for one hour, at which the user sets a new password. \
-            If the server has no login page, it prints a new password instead. Verify the user's \
-            identity first: the link gives full access to the account.
+            This command logs out all devices and browsers. It removes the password, app \
+            passwords, second factors, recovery codes, and the single sign-on and LDAP identities \
+            that the user linked. An identity that created the account, or that an administrator \
+            linked, stays linked. It then prints a single-use link, valid for one hour, at which \
+            the user sets a new password. If the server has no login page, it prints a new \
+            password instead. Verify the user's identity first: the link gives full access to the \
+            account.
             """
     )
 

@@ -11,13 +11,16 @@ struct LoginCommand: ParsableCommand {
             The command prints a URL. Open it in any browser, sign in with your password and a \
             second factor, and enter the confirmation code from the page in this terminal. Your \
             account needs an administrative role, which determines the commands that you may run \
-            (see `warbler role`).
+            (see `warbler role`). The server needs a login page, which `server.public_base_url` \
+            enables.
 
-            Until you run `warbler logout`, commands are sent to that server over HTTPS. To use a \
-            node on this machine instead, pass --socket or --config.
+            Until you run `warbler logout`, commands are sent to that server over HTTPS. When the \
+            login expires, they fail until you log in again. To use a node on this machine \
+            instead, pass --socket or --config, or set $WARBLER_SOCKET or $WARBLER_CONFIG.
 
-            While you are logged in, the CLI also acts as a witness: it stores the hashes of the \
-            server's audit entries on this machine and warns you if an earlier entry changes.
+            While you are logged in, the CLI also acts as a witness: it stores signed checkpoints \
+            and the hashes of the server's audit entries on this machine, and warns you if an \
+            earlier entry changes.
             """
     )
 
