@@ -5,7 +5,6 @@ Environment variables:
     WARBLER_SHARED    The directory that holds third-party test data.
     WARBLER_KEEP=1    Keep the scratch directories of failed tests.
     WARBLER_PICTURES  A directory for screenshots.
-    WARBLER_BEFORE    The programs of an older release, for the upgrade tests (default: build the previous commit).
 """
 
 import logging

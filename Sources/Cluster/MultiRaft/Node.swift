@@ -33,8 +33,6 @@ package struct NodeSettings: Sendable {
     package var peers: [NodeID] = []
     /// Its logs were filled before its first start: its replicas go on from there.
     package var isSeeded = false
-    /// Its disks were made by a release without the audit partition, and may not have got it yet.
-    package var predatesAudit = false
     /// Entries in one message to a follower.
     package var appendBytes = NodeBounds.appendBytes
     package init(serverName: String, partitions: Int) {
@@ -326,17 +324,12 @@ package final class Node<Store: KeyValueStore>: Sendable {
         guard ServerName(serverName) != nil else { throw NodeError.invalidServerName(serverName) }
         let life = Mark.incarnation(after: mark)
         shared.begin(incarnation: mark == nil ? shared.uncountedIncarnation() : life)
-        var (logs, findings, awaited, late) = try recover(mark)
+        var (logs, findings, awaited) = try recover(mark)
         let floor = try ClockFloor.stored(in: logStore)
         try checkRing(against: logs[.control]?.log)
         try willBegin(logs.values.map(\.log.markEntry) + awaited.marks)
         if awaited.replicas.isEmpty, logs.values.allSatisfy({ $0.log.isUnclaimed }) {
             try foundCluster(&logs)
-        } else if let late {
-            try logStore.write(late.rows, sync: true)
-            logs[.audit]?.log = late.log
-            logs[.audit]?.log.markDurable(late.log.tail)
-            try writeMark([late.log.markEntry])
         }
         shared.spaces = try placeRows(map.groups, progress)
         keys.use(shared.spaces[.keys])
@@ -416,8 +409,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
     private func recover(
         _ mark: Mark?
     ) throws -> (
-        logs: [PartitionID: RecoveredLog], findings: [LogFinding], awaited: AwaitedReplicas,
-        late: (log: MessageLog, rows: WriteBatch)?
+        logs: [PartitionID: RecoveredLog], findings: [LogFinding], awaited: AwaitedReplicas
     ) {
         var recovery = LogRecovery(log: logStore, rows: stateStore, mark: mark)
         recovery.settings.cacheBytesMax = NodeBounds.logCacheBytes
@@ -438,12 +430,11 @@ package final class Node<Store: KeyValueStore>: Sendable {
             let applied = try recovery.applied(partition)
             if applied < found.log.lastIndex { left += found.log.lastIndex.raw - applied.raw }
         }
-        let late = try lateAuditLog(beside: logs, recovery)
         // The founding wrote the first record of all of them, or of none.
         let empty = logs.keys.filter { logs[$0]?.log.isUnclaimed == true }
         if empty.count < map.groups.count || !settings.peers.isEmpty {
             let missing = Amnesia.endMissing(have: .zero, promised: LogIndex(1))
-            for partition in empty.sorted() where partition != .audit || late == nil {
+            for partition in empty.sorted() {
                 logs[partition] = nil
                 lost.append(LogFinding(partition: partition, verdict: .amnesia(missing)))
             }
@@ -451,7 +442,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
         let awaited = try successors(of: lost, recovery)
         try goOnWithout(lost, beside: logs.count, awaiting: awaited)
         shared.beginReplay(left)
-        return (logs, findings, awaited, late)
+        return (logs, findings, awaited)
     }
 
     /// The first start of a node founds a cluster: its own, until others join.

@@ -84,7 +84,7 @@ package struct CheckpointSigner: Sendable {
 
     /// - Parameter seed: the server's own, from which this key is derived.
     package init(of server: String, seed: SecretKey) {
-        let derived = Cipher.derive(from: seed, info: "warbler/audit/checkpoint/1")
+        let derived = Cipher.derive(from: seed, for: .auditCheckpoint)
         guard let secret = derived.withExposedBytes({ SigningKey(version: "1", seed: $0) }) else {
             preconditionFailure("any 32 bytes are a key")
         }

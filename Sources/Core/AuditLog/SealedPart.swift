@@ -7,11 +7,11 @@ import Primitives
 package struct SealedPart: Hashable, Sendable {
     package enum Kind: String, Sendable {
         /// Who did it, and who approved.
-        case actor
+        case actor = "actor"
         /// From where, and with which device.
-        case address
+        case address = "address"
         /// Whom or what it was about.
-        case subject
+        case subject = "subject"
     }
 
     package typealias Key = (id: UInt64, secret: SecretKey)
@@ -64,7 +64,9 @@ package struct SealedPart: Hashable, Sendable {
         _ person: SecretKey?,
         _ salt: [UInt8]
     ) -> [UInt8] {
-        let own = person.map { Cipher.hmacSHA256(key: $0, Array("warbler/audit/1".utf8) + salt) }
+        let own = person.map {
+            Cipher.hmacSHA256(key: $0, KeyDerivationLabel.auditUserKey.bytes + salt)
+        }
         return Cipher.hmacSHA256(key: month, [1] + salt + (own ?? []))
     }
 

@@ -1,9 +1,8 @@
-/// A layout of bytes that outlives the release that wrote it (architecture 2.9): facts, rows,
-/// commands. One version is written, and every one that ever was is read.
+/// A versioned binary format, such as that of a fact, a row or a command (architecture 2.9).
 ///
-/// A second version: raise `version`, change `encode` and `init(from:)`, and implement
-/// `init(from:version:)` to read the first into what the type says now. The golden bytes of the
-/// first stay in the tests as they are.
+/// To change a format, increase `version` and update `encode` and `init(from:)`. If existing data
+/// must remain readable, implement `init(from:version:)` and keep the golden bytes of the old
+/// version in the tests. By default, every other version is rejected as unknown.
 package protocol Versioned: Sendable, Hashable {
     /// The version that `encode` writes and `init(from:)` reads.
     static var version: UInt8 { get }

@@ -155,9 +155,8 @@ extension StreamToken {
         var end = ByteReader(bytes[(bytes.count - checksumBytes)...])
         let body = bytes.dropLast(checksumBytes)
         guard (try? end.u32()) == CRC32C.of(body) else { return .garbage }
-        // Versions that were written stay readable for ever: a case each.
         switch version {
-        case 1...versionWithPresence:
+        case Self.version, versionWithPresence:
             let token = StreamToken(body.dropFirst(), version: version)
             return token.map { .token($0) } ?? .garbage
         default: return .otherVersion(version)
@@ -187,32 +186,24 @@ extension StreamToken {
                 positions.append(Position(partition, index))
             }
             var typists: [UInt64] = []
-            if version > 2 {
-                let count = try reader.count(limit: TypingMark.roomsMax)
-                for _ in 0..<count { typists.append(try reader.u64()) }
-            } else {
-                // Which changes of one node's were seen, and one digest of them all: neither names a room.
-                _ = try reader.u32()
-                _ = try reader.varint()
-                if version == 2 { _ = try reader.u32() }
+            for _ in 0..<(try reader.count(limit: TypingMark.roomsMax)) {
+                typists.append(try reader.u64())
             }
-            if version > 3 {
-                for _ in 0..<(try reader.count(limit: positions.count)) {
-                    let partition = PartitionID(try reader.u16())
-                    let until = LogIndex(try reader.varint())
-                    guard let place = positions.firstIndex(where: { $0.partition == partition }),
-                        until <= account
-                    else { return nil }
-                    positions[place] = Position(
-                        partition,
-                        positions[place].index,
-                        roomsUntil: until
-                    )
-                }
+            for _ in 0..<(try reader.count(limit: positions.count)) {
+                let partition = PartitionID(try reader.u16())
+                let until = LogIndex(try reader.varint())
+                guard let place = positions.firstIndex(where: { $0.partition == partition }),
+                    until <= account
+                else { return nil }
+                positions[place] = Position(
+                    partition,
+                    positions[place].index,
+                    roomsUntil: until
+                )
             }
-            let toDevice = StreamPosition(version > 4 ? try reader.varint() : 0)
+            let toDevice = StreamPosition(try reader.varint())
             let presence =
-                version > 5
+                version == Self.versionWithPresence
                 ? PresenceMark(book: try reader.u32(), stamp: try reader.varint()) : nil
             try reader.expectEnd()
             guard account.raw < Self.indexEnd else { return nil }

@@ -81,10 +81,10 @@ package struct BackupManifest: Hashable, Sendable {
     package var branches: [Branch] = []
     package var proof = Proof()
     package var files = Files()
-    /// The newest one of the record among what was shipped, as a signed note. Empty before the first, and before version 4.
+    /// The newest audit checkpoint in the backup, as a signed note. Empty if there is none yet.
     package var checkpoint = ""
 
-    /// Uploaded files that the records name and that are not there yet. None in a manifest before version 3.
+    /// Uploaded files that the log entries refer to but that are not yet in the target.
     package struct Files: Hashable, Sendable {
         package var waiting: UInt64 = 0
         /// Since when the oldest of them is: milliseconds since 1970.
@@ -98,7 +98,7 @@ package struct BackupManifest: Hashable, Sendable {
         }
     }
 
-    /// What the cluster had that wrote it: who goes on there must have the same. Empty in a manifest of version 1.
+    /// A summary of the writer's data. A node must have this data to continue the backup.
     package struct Proof: Hashable, Sendable {
         /// So many are in `keys`, with those that are destroyed.
         package var keys: UInt64 = 0
@@ -187,15 +187,12 @@ package struct BackupManifest: Hashable, Sendable {
         let shared = zip(own, other).prefix { $0.history == $1.history }.count
         guard shared < own.count || own.count == other.count else { return nil }
         var common = Common()
-        let apart = own[shared...] + other[shared...]
-        for restored in apart {
+        for restored in own[shared...] + other[shared...] {
             common.moment = min(common.moment, restored.moment)
             for (partition, last) in restored.ends {
                 common.ends[partition] = min(common.ends[partition] ?? last, last)
             }
         }
-        // They parted before there was a record.
-        if apart.contains(where: { $0.ends[.audit] == nil }) { common.ends[.audit] = nil }
         return common
     }
 
@@ -318,9 +315,7 @@ package struct BackupManifest: Hashable, Sendable {
         var reader = ByteReader(body)
         _ = try reader.raw(Self.magic.count)
         let version = try reader.u16()
-        guard version > 0, version <= Self.version else {
-            throw .unknownVersion(UInt64(version))
-        }
+        guard version == Self.version else { throw .unknownVersion(UInt64(version)) }
         state = try SnapshotManifest(from: &reader)
         lineage = []
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
@@ -354,17 +349,13 @@ package struct BackupManifest: Hashable, Sendable {
         }
         recipient = KeyFingerprint(try reader.raw(KeyFingerprint.count))
         writtenAt = try reader.varint()
-        if version > 1 {
-            proof.keys = try reader.varint()
-            for _ in 0..<(try reader.count(limit: reader.remaining)) {
-                proof.clocks[PartitionID(try reader.u16())] = HybridTimestamp(try reader.u64())
-            }
+        proof.keys = try reader.varint()
+        for _ in 0..<(try reader.count(limit: reader.remaining)) {
+            proof.clocks[PartitionID(try reader.u16())] = HybridTimestamp(try reader.u64())
         }
-        if version > 2 {
-            files.waiting = try reader.varint()
-            files.since = try reader.varint()
-        }
-        if version > 3 { checkpoint = try reader.string() }
+        files.waiting = try reader.varint()
+        files.since = try reader.varint()
+        checkpoint = try reader.string()
         try reader.expectEnd()
     }
 

@@ -25,7 +25,7 @@ package struct BackupSigner: Sendable {
 
     /// - Parameter secret: A secret of the servers; the same for as long as the cluster exists.
     package init(_ secret: SecretKey) {
-        self.secret = Cipher.derive(from: secret, info: "warbler/backup-signature/1")
+        self.secret = Cipher.derive(from: secret, for: .backupSignature)
     }
 
     private var key: Curve25519.Signing.PrivateKey {

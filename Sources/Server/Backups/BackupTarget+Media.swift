@@ -9,7 +9,7 @@ extension BackupTarget {
 
     private static func name(of blob: Digest) -> String { "\(Kind.media)/\(blob)" }
 
-    /// Also where backups began before there were any.
+    /// Creates the target's `media` directory if it is missing.
     package func prepareMedia() throws { try storage.prepare([Kind.media.rawValue]) }
 
     /// The files that are there, with their sizes.

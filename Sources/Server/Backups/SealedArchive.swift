@@ -58,7 +58,7 @@ enum ArchiveFormat {
     /// In the size of the last frame, and sealed with it: an archive that was cut off between two is noticed.
     static let lastFlag: UInt32 = 1 << 31
 
-    private static let contentInfo = Array("warbler/archive-content/1".utf8)
+    private static let contentInfo = KeyDerivationLabel.archiveContent.bytes
 
     /// What seals the frames: both sides of the encapsulated key have it.
     static func contentKey(_ secret: SymmetricKey) -> SecretKey {

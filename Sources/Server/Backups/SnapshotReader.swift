@@ -30,9 +30,9 @@ package struct SnapshotReader: ~Copyable, RestoreSource {
             throw ArchiveError.foreign("cannot decode the data at byte offset \(place): \(error)")
         }
         if case .end(let count, _) = item {
-            // Older snapshots have no audit partition.
-            let logs = order.ends.keys.count { $0 != .audit }
-            let isWhole = count == order.records && logs == Int(manifest.partitions) + 1
+            // A snapshot has the logs of the data partitions, the control partition and the audit
+            // partition.
+            let isWhole = count == order.records && order.ends.count == Int(manifest.partitions) + 2
             guard isWhole, try archive.next() == nil else {
                 throw ArchiveError.damaged(
                     "the snapshot is inconsistent: it declares \(count) log entries "

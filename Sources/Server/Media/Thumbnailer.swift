@@ -133,7 +133,7 @@ package final class Thumbnailer: Sendable {
 
     /// Nothing is sealed twice under one key, also where the same is made again.
     private func key(_ salt: UInt64) -> SecretKey {
-        Cipher.derive(from: key, info: "warbler/thumbnail/\(salt)")
+        Cipher.derive(from: key, for: .thumbnail, number: salt)
     }
 
     private func known(_ wish: Wish) -> Made? {

@@ -4,8 +4,6 @@ import Configuration
 struct FolderIdentity {
     /// The format version of the data directory. Increase it when existing data becomes unreadable.
     private static let title = "warbler 4"
-    /// Of a folder that was made without the audit partition, until it has served with it.
-    private static let titleBeforeAudit = "warbler 2"
 
     var serverName: String
     var partitions: Int
@@ -21,17 +19,6 @@ struct FolderIdentity {
 
     func write(in directory: String) throws {
         try TextFile.write(text, to: Self.path(in: directory))
-    }
-
-    static func predatesAudit(_ directory: String) -> Bool {
-        TextFile.read(path(in: directory))?.hasPrefix(titleBeforeAudit + "\n") == true
-    }
-
-    /// The file, with today's title in place of the one before.
-    private static func text(in directory: String) -> String? {
-        TextFile.read(path(in: directory)).map {
-            predatesAudit(directory) ? title + $0.dropFirst(titleBeforeAudit.count) : $0
-        }
     }
 
     /// Throws `E-NODE-VERSION` if the directory has an identity file of another format version.
@@ -50,7 +37,7 @@ struct FolderIdentity {
 
     /// What the folder says of itself.
     static func read(in directory: String) throws -> FolderIdentity {
-        let lines = (text(in: directory) ?? "").split(separator: "\n")
+        let lines = (TextFile.read(path(in: directory)) ?? "").split(separator: "\n")
         let words = lines.map { $0.split(separator: " ", maxSplits: 1).last.map(String.init) ?? "" }
         guard lines.count == 4, lines[0] == title, let partitions = Int(words[2]) else {
             throw StartFailure(
@@ -65,13 +52,15 @@ struct FolderIdentity {
     /// Writes it into a folder that is new, and holds any other against it.
     func check(in directory: String, willBegin: (String) throws -> Void) throws {
         let path = Self.path(in: directory)
-        guard let found = Self.text(in: directory) else {
+        guard let found = TextFile.read(path) else {
             guard !NodeFiles.hasLog(directory) else {
                 throw StartFailure(
                     "E-NODE-NAME",
                     "The identity file \(path) is missing, so the node cannot verify that "
-                        + "the log belongs to this server. Restore the file from a copy. For the "
-                        + "current configuration, it must contain:\n\(text)",
+                        + "the log belongs to this server. Restore the file from a copy of this "
+                        + "data directory. Writing a new file bypasses the format version check, "
+                        + "so it is safe only if this same version of Warbler wrote the data. In "
+                        + "that case, for the current configuration, it must contain:\n\(text)",
                     exitStatus: 78
                 )
             }

@@ -282,7 +282,6 @@ final class Service: Sendable {
         var settings = NodeSettings(configuration)
         cluster.fill(&settings)
         settings.isSeeded = SeededFolder.isSeeded(files.directory)
-        settings.predatesAudit = FolderIdentity.predatesAudit(files.directory)
         let node = RocksNode(
             settings: settings,
             log: files.log,
@@ -345,9 +344,6 @@ final class Service: Sendable {
         } catch { throw StartFailure(error) }
         for finding in findings { logger.record(finding) }
         if settings.isSeeded { SeededFolder.finish(in: files.directory) }
-        if settings.predatesAudit {
-            try FolderIdentity(configuration, mode).write(in: files.directory)
-        }
         warnOfTime(node.clock)
         // Where it was stopped before it had written down who the nodes are.
         cluster.rosterMayHaveChanged()

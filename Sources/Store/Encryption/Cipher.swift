@@ -75,8 +75,15 @@ package enum Cipher {
         return prk.withUnsafeBytes { expand(prk: $0, info: info, count: count) }
     }
 
-    /// A key derived from another for the purpose `info` names.
-    package static func derive(from key: SecretKey, salt: [UInt8] = [], info: String) -> SecretKey {
+    /// Derives a key with HKDF-Extract and HKDF-Expand (RFC 5869).
+    ///
+    /// - Parameter number: A parameter that follows the label as eight big-endian bytes.
+    package static func derive(
+        from key: SecretKey,
+        salt: [UInt8] = [],
+        for label: KeyDerivationLabel,
+        number: UInt64? = nil
+    ) -> SecretKey {
         let prk = key.withUnsafeBytes { ikm in
             SecretKey { out in
                 salt.withUnsafeBytes {
@@ -92,7 +99,7 @@ package enum Cipher {
                 }
             }
         }
-        return prk.expanded(info: Array(info.utf8))
+        return prk.expanded(for: label, number: number)
     }
 
     static func expand(

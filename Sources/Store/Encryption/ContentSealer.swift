@@ -127,7 +127,7 @@ package enum ContentSealer {
     }
 
     private static let headerEnd = SealedHeader.count
-    private static let label: StaticString = "warbler/ev/1"
+    private static let label = KeyDerivationLabel.eventContent.bytes
 
     private static func writeHeader(
         schema: UInt16,
@@ -169,8 +169,8 @@ package enum ContentSealer {
             let derived = key.pseudoRandomKey.withUnsafeBytes { prk in
                 warbler_hkdf_expand(
                     prk.baseAddress!.assumingMemoryBound(to: UInt8.self),
-                    label.utf8Start,
-                    label.utf8CodeUnitCount,
+                    label,
+                    label.count,
                     aad.baseAddress! + eventStart,
                     event,
                     keyBytes,

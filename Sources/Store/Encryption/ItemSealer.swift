@@ -109,9 +109,8 @@ package enum ItemSealer {
     }
 
     private static func itemKey(_ kind: ItemKind, _ key: UserKey, salt: [UInt8]) -> SecretKey {
-        var info = Array("warbler/item/1".utf8)
-        info.append(kind.rawValue)
-        return extract(saltBytes: salt, from: key.secret).expanded(info: info)
+        extract(saltBytes: salt, from: key.secret)
+            .expanded(for: .userItem, context: [kind.rawValue])
     }
 
     private static func associatedData(

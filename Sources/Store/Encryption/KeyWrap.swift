@@ -120,5 +120,5 @@ package enum KeyWrap {
         }
     }
 
-    private static let label = Array("warbler/wrap/2".utf8)
+    private static let label = KeyDerivationLabel.keyWrap.bytes
 }

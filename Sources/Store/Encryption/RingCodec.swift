@@ -163,7 +163,7 @@ extension SealedRing {
     }
 
     private static func bodyKey(_ ringKey: SecretKey, _ ringID: [UInt8]) -> SecretKey {
-        Cipher.derive(from: ringKey, salt: ringID, info: "warbler/ring-body/1")
+        Cipher.derive(from: ringKey, salt: ringID, for: .ringBody)
     }
 
     private static func damaged(_ why: String) -> KeyError {

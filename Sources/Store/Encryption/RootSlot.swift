@@ -61,14 +61,14 @@ package struct RootSlot: Sendable, Equatable {
     }
 
     private static func wrapKey(_ root: SecretKey, _ ringID: [UInt8]) -> SecretKey {
-        Cipher.derive(from: root, salt: ringID, info: "warbler/root-wrap/1")
+        Cipher.derive(from: root, salt: ringID, for: .rootWrap)
     }
 
     // The kind is left out: promotion changes it without the root key at hand. The ring's body
     // authenticates it.
     private static func associatedData(_ fingerprint: KeyFingerprint, _ ringID: [UInt8]) -> [UInt8]
     {
-        Array("warbler/slot/1".utf8) + ringID + fingerprint.bytes
+        KeyDerivationLabel.rootSlot.bytes + ringID + fingerprint.bytes
     }
 }
 

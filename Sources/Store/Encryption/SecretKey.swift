@@ -52,9 +52,18 @@ package struct SecretKey: Sendable, CustomStringConvertible, CustomReflectable {
         return try body(bytes)
     }
 
-    /// HKDF-Expand with this key as the pseudo-random key.
-    package func expanded(info: [UInt8]) -> SecretKey {
-        withUnsafeBytes { prk in
+    /// Derives a key with HKDF-Expand (RFC 5869), using this key as the pseudorandom key.
+    ///
+    /// - Parameter number: A parameter that follows the label as eight big-endian bytes.
+    package func expanded(for label: KeyDerivationLabel, number: UInt64? = nil) -> SecretKey {
+        let context = number.map { Swift.withUnsafeBytes(of: $0.bigEndian) { Array($0) } }
+        return expanded(for: label, context: context ?? [])
+    }
+
+    /// Derives a key with HKDF-Expand. The `info` input is `label`, followed by `context`.
+    func expanded(for label: KeyDerivationLabel, context: [UInt8]) -> SecretKey {
+        let info = label.bytes + context
+        return withUnsafeBytes { prk in
             SecretKey { out in
                 info.withUnsafeBytes {
                     warbler_hkdf_expand(
@@ -73,7 +82,7 @@ package struct SecretKey: Sendable, CustomStringConvertible, CustomReflectable {
 
     /// Eight bytes that name a key without telling it: they go through HKDF under their own label.
     package var fingerprint: KeyFingerprint {
-        let derived = Cipher.derive(from: self, info: "warbler/fingerprint/1")
+        let derived = Cipher.derive(from: self, for: .keyFingerprint)
         return .init(
             derived.withUnsafeBytes { Digest(of: Array($0)).bytes.prefix(KeyFingerprint.count) }
         )

@@ -63,8 +63,6 @@ final class GrowingCluster {
         milliseconds: 1
     ) { [UInt8](repeating: 9, count: $0) }
     private var host = HostSettings()
-    /// What the folders of nodes say that start from now on.
-    var predatesAudit = false
     /// True loses a message on its way.
     var loses: (_ from: NodeID, _ to: NodeID) -> Bool = { _, _ in false }
 
@@ -84,7 +82,6 @@ final class GrowingCluster {
         var settings = NodeSettings(serverName: "t.example", partitions: partitions)
         settings.host = host
         settings.node = id
-        settings.predatesAudit = predatesAudit
         settings.peers = machines.keys.filter { $0 != id }.sorted()
         let machine = machines[id] ?? Machine()
         machines[id] = machine

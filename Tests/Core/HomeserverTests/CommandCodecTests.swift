@@ -22,11 +22,6 @@ struct CommandCodecTests {
         #expect(try Command(bytes(Self.head + golden.hex)[...]) == command)
     }
 
-    @Test("What an earlier release writes is read", arguments: GoldenCommand.earlier)
-    func earlier(golden: GoldenCommand) throws {
-        #expect(try Command(bytes(Self.head + golden.hex)[...]) == command(golden.action))
-    }
-
     /// A switch without a default: a new kind does not compile here before it has golden bytes.
     private func name(_ action: Command.Action) -> String {
         switch action {

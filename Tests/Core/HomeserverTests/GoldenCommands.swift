@@ -34,67 +34,6 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
     static let all: [GoldenCommand] =
         rooms + GoldenDesks.commands + accounts + directory + partitions
 
-    /// What earlier releases write, and what this one reads in it.
-    static let earlier: [GoldenCommand] = [
-        GoldenCommand(
-            action: .claimKeys(
-                ClaimKeys(userID: alice, wishes: [.init(deviceID: "D", algorithm: "a")])
-            ),
-            hex: "23010440613a740101440161"
-        ),
-        GoldenCommand(
-            action: .createAccount(
-                CreateAccount(
-                    userID: alice,
-                    passwordHash: "$h$",
-                    isAdministrator: true,
-                    device: phone
-                )
-            ),
-            hex: "14010440613a740324682401010440613a7403444556020908010550686f6e65"
-        ),
-        GoldenCommand(
-            action: .spendLoginToken(SpendLoginToken(tokenMAC: [1, 2], device: nil)),
-            hex: "1901020102"
-        ),
-        GoldenCommand(
-            action: .addDevice(phone),
-            hex: "1a010440613a7403444556020908010550686f6e65"
-        ),
-        GoldenCommand(
-            action: .setProfile(
-                SetProfile(userID: alice, displayName: nil, avatarURL: "mxc://t/a")
-            ),
-            hex: "17010440613a740001096d78633a2f2f742f61"
-        ),
-        GoldenCommand(
-            action: .setProfile(
-                SetProfile(
-                    userID: alice,
-                    displayName: nil,
-                    avatarURL: "mxc://t/a",
-                    replacing: LogIndex(300)
-                )
-            ),
-            hex: "17020440613a740001096d78633a2f2f742f6101ac02"
-        ),
-        GoldenCommand(
-            action: .setAccountData(
-                SetAccountData(userID: alice, roomID: "", type: "m.direct", content: empty)
-            ),
-            hex: "1d010440613a7400086d2e646972656374027b7d"
-        ),
-        GoldenCommand(
-            action: .changeNode(
-                ChangeNode(
-                    NodeID(258),
-                    .join(NodeDescription(name: "n3", address: "h:1", region: "eu", zone: "a"))
-                )
-            ),
-            hex: "46010000010201026e3303683a310265750161"
-        ),
-    ]
-
     private static let rooms: [GoldenCommand] = [
         GoldenCommand(
             action: .createRoom(

@@ -124,61 +124,6 @@ struct GoldenFactTests {
         }
     }
 
-    /// In the bytes of a version that is written no more.
-    private static let earlierBytes: [(Fact, String)] = [
-        (
-            .nodeChanged(
-                NodeChanged(
-                    node: NodeID(258),
-                    standing: .draining,
-                    description: NodeDescription(
-                        name: "n3",
-                        address: "h:1",
-                        region: "eu",
-                        zone: "a"
-                    )
-                )
-            ), "5a010000010202026e3303683a310265750161"
-        ),
-        (
-            .credentialsChanged(
-                CredentialsChanged(userID: "@a:t", sealedCredentials: [3], passwordVersion: 0)
-            ), "1f010440613a740103"
-        ),
-        (
-            .deviceAdded(
-                DeviceAdded(
-                    userID: "@a:t",
-                    deviceID: "DEV",
-                    tokenMAC: [7],
-                    createdAt: 9,
-                    sealedName: [8],
-                    networks: []
-                )
-            ), "21010440613a74034445560107090108"
-        ),
-        (
-            .loginTokenIssued(
-                LoginTokenIssued(userID: "@a:t", tokenMAC: [13], expiresAt: 9, passwordVersion: 0)
-            ), "29010440613a74010d09"
-        ),
-        (
-            .oneTimeKeysVoided(OneTimeKeysVoided(userID: "@a:t", devices: [.init("D")])),
-            "3a010440613a74010144"
-        ),
-        (
-            .tokensRenewed(TokensRenewed(tokenMAC: [7, 7], renewal: 300, takenUpAt: 0)),
-            "3501020707ac02"
-        ),
-    ]
-
-    @Test("What an earlier release wrote is read", arguments: earlierBytes)
-    func earlier(fact: Fact, hex: String) throws {
-        var reader = ByteReader(bytes(hex))
-        #expect(try Fact(from: &reader) == fact)
-        try reader.expectEnd()
-    }
-
     @Test("Every fact that is cut short is refused", arguments: GoldenFact.all)
     func short(golden: GoldenFact) {
         let whole = bytes(golden.hex)

@@ -33,9 +33,10 @@ struct GoldenRowTests {
     private func check<R: Row>(_ row: R, _ golden: String) throws {
         #expect(hex(row.encoded) == golden)
         #expect(try R(bytes(golden)) == row)
-        var later = bytes(golden)
-        later[0] = R.version + 1
-        #expect(throws: DecodeError.unknownVersion(UInt64(R.version) + 1)) { try R(later) }
+        for version in 0...R.version + 1 where version != R.version {
+            let other = [version] + bytes(golden).dropFirst()
+            #expect(throws: DecodeError.unknownVersion(UInt64(version))) { try R(other) }
+        }
         #expect(throws: DecodeError.trailingBytes(1)) { try R(bytes(golden) + [0]) }
     }
 
@@ -175,10 +176,6 @@ struct GoldenRowTests {
     @Test("Rows of the control plane")
     func control() throws {
         var description = NodeDescription(name: "n3", address: "h:1", region: "eu", zone: "a")
-        #expect(
-            try NodeRow(bytes("0103026e3303683a310265750161"))
-                == NodeRow(standing: .removed, description: description)
-        )
         description.key = [1, 2]
         try check(
             NodeRow(standing: .removed, description: description),
@@ -206,22 +203,15 @@ struct GoldenRowTests {
             isDeactivated: false,
             sealedCredentials: [1, 2, 3]
         )
-        #expect(try AccountRow(bytes("01ac0280d095ffbc31010003010203")) == account)
         account.passwordVersion = 300
         account.networks = [258]
-        let second = "02ac0280d095ffbc31010003010203ac02010000000000000102"
-        #expect(try AccountRow(bytes(second)) == account)
         account.locks = .byDirectory
-        try check(account, "03" + second.dropFirst(2) + "02")
+        try check(account, "03ac0280d095ffbc31010003010203ac0201000000000000010202")
         try check(
             DeviceRow(tokenMAC: [9, 8], createdAt: time, sealedName: [4]),
             "0102090880d095ffbc310104"
         )
-        #expect(
-            try TokenRow(bytes("010440613a7403444556")) == TokenRow(userID: alice, deviceID: "DEV")
-        )
         var token = TokenRow(userID: alice, deviceID: "DEV", renewal: 300)
-        #expect(try TokenRow(bytes("020440613a7403444556ac02")) == token)
         token.renewedAt = time
         try check(token, "030440613a7403444556ac0280d095ffbc31")
         try check(SealedRow(index: LogIndex(5), sealed: [1, 2]), "010000000000000005020102")
@@ -245,7 +235,6 @@ struct GoldenRowTests {
                 + "00070000000000000800000101" + Self.eventHex
         )
         var loginToken = LoginTokenRow(userID: alice, expiresAt: time, passwordVersion: 0)
-        #expect(try LoginTokenRow(bytes("010440613a7480d095ffbc31")) == loginToken)
         loginToken.passwordVersion = 300
         try check(loginToken, "020440613a7480d095ffbc31ac02")
         try check(
@@ -271,11 +260,9 @@ struct GoldenRowTests {
         factors.identities = [ForeignIdentity(provider: "idp", subject: "s")]
         factors.answered = [ExpiringName([9], until: time)]
         factors.userLinks = factors.identities
-        let firstVersion =
-            "0101020102ac02010105010600000007016b80d095ffbc3101010101010303626f7480d095ffbc31"
-            + "0001034445560103696470017301010980d095ffbc3100"
-        #expect(try Factors(versioned: bytes(firstVersion)[...]) == factors)
-        let golden = "02" + firstVersion.dropFirst(2) + "0103696470017300"
+        let golden =
+            "0201020102ac02010105010600000007016b80d095ffbc3101010101010303626f7480d095ffbc31"
+            + "0001034445560103696470017301010980d095ffbc31000103696470017300"
         #expect(hex(factors.withVersion()) == golden)
         #expect(try Factors(versioned: bytes(golden)[...]) == factors)
     }

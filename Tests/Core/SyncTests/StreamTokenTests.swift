@@ -72,11 +72,6 @@ struct StreamTokenTests {
             5, 2, 0xAC, 0x02, 2, 0, 1, 5, 1, 2, 0x80, 0x01, 1, 0, 0, 0, 2, 0, 0, 1, 4, 0, 0,
         ]
         #expect(token.text == text(bytes))
-        #expect(StreamToken.read(text([4] + bytes.dropFirst().dropLast())) == .token(token))
-        #expect(
-            StreamToken.read("sAwKsAgIAAQUBAoABAQAAAAIAAAEEj2XI0Q") == .token(token),
-            "version 3"
-        )
         #expect(StreamToken.read(text(bytes)) == .token(token))
     }
 
@@ -121,19 +116,16 @@ struct StreamTokenTests {
         #expect(StreamToken.read(text(bytes)) == .token(token))
     }
 
-    @Test(
-        "One of an earlier version is read: it does not say who was typing where",
-        arguments: ["sAQKsAgIAAQUBAoABAAAABwnmQP1d", "sAgKsAgIAAQUBAoABAAAABwkAAAEEfUwkvA"]
-    )
-    func earlier(text: String) {
-        #expect(StreamToken.read(text) == .token(token(typists: [])))
+    @Test("A token of a pre-release version has an unknown version", arguments: UInt8(1)...4)
+    func preRelease(version: UInt8) {
+        #expect(StreamToken.read(text([version, 1, 2, 3])) == .otherVersion(version))
     }
 
     @Test("A token of another version is told from what no server handed out")
     func versions() {
         #expect(StreamToken.read(text([7, 1, 2, 3])) == .otherVersion(7))
         #expect(StreamToken.read(text([7])) == .otherVersion(7))
-        #expect(StreamToken.read(text([1, 2, 3])) == .garbage)
+        #expect(StreamToken.read(text([5, 1, 2, 3])) == .garbage)
         #expect(StreamToken.read(text([])) == .garbage)
         #expect(StreamToken.read("s" + Base64.encode([2, 1, 2, 3, 0, 0, 0, 0])) == .garbage)
     }

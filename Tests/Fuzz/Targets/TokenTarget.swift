@@ -14,7 +14,7 @@ import Sync
 enum TokenTarget {
     private static let key = SecretKey([UInt8](repeating: 7, count: SecretKey.count))
     private static let renewableTokens = RenewableTokens(key: key)
-    private static let notes = SealedNotes(key: key, for: "fuzzing")
+    private static let notes = SealedNotes(key: key, for: .authorizationCode)
     private static let (user, device) = ("@alice:example.org", "DEVICE")
 
     static func check(_ input: [UInt8]) throws {

@@ -46,15 +46,12 @@ struct BackupManifestTests {
         #expect(read == written)
     }
 
-    @Test("One of an earlier version is read, and proves what it had then", arguments: 1...4)
-    func earlier(version: Int) throws {
-        let written = try manifest()
-        var body = Array(try written.signed(by: signer).dropLast(BackupSigner.signatureCount))
-        // The first ended before the keys and the clocks, the second before the files, the third before the checkpoint.
-        #expect(body.suffix(5) == [0, 0, 0, 0, 0] && body[9] == 5)
-        body.removeLast([5, 3, 1, 0][version - 1])
-        body[9] = UInt8(version)
-        let old = try BackupManifest(body + signer.signature(of: body), signedBy: signer.publicKey)
-        #expect(old == written)
+    @Test("A manifest of another version is rejected", arguments: [0, 1, 2, 3, 4, 6] as [UInt8])
+    func otherVersion(version: UInt8) throws {
+        var body = Array(try manifest().signed(by: signer).dropLast(BackupSigner.signatureCount))
+        #expect(body[9] == 5)
+        body[9] = version
+        let bytes = try body + signer.signature(of: body)
+        #expect(throws: ArchiveError.self) { try BackupManifest(bytes, signedBy: signer.publicKey) }
     }
 }

@@ -59,10 +59,14 @@ struct CipherTests {
     func derive() {
         let root = counting(from: 9, 32)
         let prk = Cipher.hkdfExtract(salt: [1, 2, 3], ikm: root)
-        let expected = Cipher.hkdfExpand(prk: prk, info: Array("a use".utf8), count: 32)
-        let derived = Cipher.derive(from: SecretKey(root), salt: [1, 2, 3], info: "a use")
+        let expected = Cipher.hkdfExpand(
+            prk: prk,
+            info: Array("warbler/peer-key/1".utf8),
+            count: 32
+        )
+        let derived = Cipher.derive(from: SecretKey(root), salt: [1, 2, 3], for: .peerKey)
         #expect(derived.exposedBytes == expected)
-        #expect(!derived.isSame(as: Cipher.derive(from: SecretKey(root), info: "a use")))
+        #expect(!derived.isSame(as: Cipher.derive(from: SecretKey(root), for: .peerKey)))
     }
 
     @Test("AES-256-GCM of NIST's test cases 13 to 16", arguments: gcmVectors)

@@ -19,10 +19,6 @@ extension SupportRequest: PeerPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: Self.version)
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         self.init(
             from: NodeID(try reader.u32()),
             life: try reader.varint(),
@@ -31,7 +27,7 @@ extension SupportRequest: PeerPayload {
             foundFloor: HybridTimestamp(try reader.u64()),
             floor: HybridTimestamp(try reader.u64())
         )
-        if version > 1 { begunMilliseconds = try reader.varint() }
+        begunMilliseconds = try reader.varint()
     }
 }
 
@@ -77,16 +73,12 @@ extension Pulse: PeerPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: Self.version)
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         let from = NodeID(try reader.u32())
         let number = try reader.u64()
         let heard = try reader.u64()
         let wallMilliseconds = try reader.varint()
         let floor = HybridTimestamp(try reader.u64())
-        let level = version > 1 ? try reader.u8() : 0
+        let level = try reader.u8()
         guard let space = StorageSpace(rawValue: Int(level)) else {
             throw .unknownKind(UInt64(level))
         }

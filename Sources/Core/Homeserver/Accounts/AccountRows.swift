@@ -45,17 +45,14 @@ package struct AccountRow: Row {
         writer.u8(locks.rawValue)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 2)
-        locks = AccountLocks(rawValue: try reader.u8())
-    }
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         keyID = try reader.varint()
         createdAt = try reader.varint()
         isAdministrator = try reader.bool()
         isDeactivated = try reader.bool()
         sealedCredentials = Array(try reader.blob())
-        passwordVersion = version > 1 ? try reader.varint() : 0
-        networks = version > 1 ? try reader.networks() : []
+        passwordVersion = try reader.varint()
+        networks = try reader.networks()
+        locks = AccountLocks(rawValue: try reader.u8())
     }
 }
 

@@ -29,15 +29,10 @@ package struct CreateAccount: CommandPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: AddDevice.version)
-    }
-
-    /// A device is written in the same version as the command.
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         userID = try reader.string()
         passwordHash = try reader.string()
         isAdministrator = try reader.bool()
-        device = try reader.bool() ? try AddDevice.read(version, from: &reader) : nil
+        device = try reader.bool() ? try AddDevice(from: &reader) : nil
     }
 
     package var scopes: [String] { [userID] }

@@ -7,7 +7,7 @@ package struct CredentialsChanged: FactPayload {
     package static var retention: Retention { .passing }
     package var userID: String
     package var sealedCredentials: [UInt8]
-    /// Of the password: as before where only its hash is another one. 0 in what earlier releases wrote.
+    /// The version of the password. Rehashing the same password does not change it.
     package var passwordVersion: UInt64
 
     package init(userID: String, sealedCredentials: [UInt8], passwordVersion: UInt64) {
@@ -23,14 +23,9 @@ package struct CredentialsChanged: FactPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 1)
-        passwordVersion = try reader.varint()
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         userID = try reader.string()
         sealedCredentials = Array(try reader.blob())
-        passwordVersion = 0
+        passwordVersion = try reader.varint()
     }
 
     package func fold(

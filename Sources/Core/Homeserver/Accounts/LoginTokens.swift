@@ -28,15 +28,10 @@ package struct LoginTokenIssued: FactPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 1)
-        passwordVersion = try reader.varint()
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         userID = try reader.string()
         tokenMAC = Array(try reader.blob())
         expiresAt = try reader.varint()
-        passwordVersion = 0
+        passwordVersion = try reader.varint()
     }
 
     package func fold(
@@ -102,13 +97,9 @@ package struct LoginTokenRow: Row {
         writer.varint(passwordVersion)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 1)
-        passwordVersion = try reader.varint()
-    }
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         userID = try reader.string()
         expiresAt = try reader.varint()
-        passwordVersion = 0
+        passwordVersion = try reader.varint()
     }
 }
 

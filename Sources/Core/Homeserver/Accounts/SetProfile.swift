@@ -56,14 +56,6 @@ package struct SetProfile: CommandPayload {
         replacing = try reader.basis()
     }
 
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
-        userID = try reader.string()
-        let name = try reader.optionalString()
-        profile = Profile(displayName: name, avatarURL: try reader.optionalString()).encoded
-        isSeen = true
-        if version > 1 { replacing = try reader.basis() }
-    }
-
     package var scopes: [String] { [userID, MembershipRow.scope(of: userID)] }
 
     package func decide(

@@ -6,7 +6,7 @@ package struct SpendLoginToken: CommandPayload {
     static let scopes = ["login tokens"]
 
     package var tokenMAC: [UInt8]
-    /// Of the user whose token it is. Nil from earlier releases, which add the device after.
+    /// The device to log in, which must belong to the token's user. Nil only spends the token.
     package var device: AddDevice?
     package init(tokenMAC: [UInt8], device: AddDevice?) {
         self.tokenMAC = tokenMAC
@@ -23,13 +23,8 @@ package struct SpendLoginToken: CommandPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 1)
-        device = try reader.bool() ? try AddDevice(from: &reader) : nil
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         tokenMAC = Array(try reader.blob())
-        device = nil
+        device = try reader.bool() ? try AddDevice(from: &reader) : nil
     }
 
     package var scopes: [String] { Self.scopes + (device?.scopes ?? []) }

@@ -38,15 +38,11 @@ package struct ClaimKeys: CommandPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 1)
-        claimant = try reader.optionalString()
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         userID = try reader.string()
         wishes = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
             Wish(deviceID: try reader.string(), algorithm: try reader.string())
         }
+        claimant = try reader.optionalString()
     }
 
     static func scope(of user: String) -> String { user + "\u{0}keys" }

@@ -10,7 +10,7 @@ package import Primitives
 package struct OneTimeKeysVoided: FactPayload {
     package struct Device: Hashable, Sendable {
         package var id: String
-        /// The last one-time key that it uploaded: where any is left, it is. None in what earlier releases wrote.
+        /// The last one-time key that the device uploaded. It is unclaimed if any key is unclaimed.
         package var last: NamedKey?
         package init(_ id: String, last: NamedKey? = nil) {
             self.id = id
@@ -43,11 +43,6 @@ package struct OneTimeKeysVoided: FactPayload {
         devices = try reader.list(limit: EntryBody.factsMax) { reader throws(DecodeError) in
             Device(try reader.string(), last: try reader.keys().last)
         }
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
-        userID = try reader.string()
-        devices = try reader.strings(limit: EntryBody.factsMax).map { Device($0) }
     }
 
     package func fold(

@@ -47,21 +47,15 @@ package struct AddDevice: CommandPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 1)
+        userID = try reader.string()
+        deviceID = try reader.string()
+        tokenMAC = Array(try reader.blob())
+        displayName = try reader.optionalString()
         let seen = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
             (try reader.string(), try reader.varint())
         }
         lastSeen = Dictionary(seen) { $1 }
         network = try reader.u64()
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
-        userID = try reader.string()
-        deviceID = try reader.string()
-        tokenMAC = Array(try reader.blob())
-        displayName = try reader.optionalString()
-        lastSeen = [:]
-        network = 0
     }
 
     package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }

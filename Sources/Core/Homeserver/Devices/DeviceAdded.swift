@@ -10,8 +10,7 @@ package struct DeviceAdded: FactPayload {
     package var tokenMAC: [UInt8]
     package var createdAt: UInt64
     package var sealedName: [UInt8]
-    /// All that the account knows from here on of where it logged in (`AccountRow.networks`); none in what
-    /// earlier releases wrote.
+    /// The new value of `AccountRow.networks`: the networks from which the user has logged in.
     package var networks: [UInt64]
 
     package init(
@@ -40,17 +39,12 @@ package struct DeviceAdded: FactPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 1)
-        networks = try reader.networks()
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         userID = try reader.string()
         deviceID = try reader.string()
         tokenMAC = Array(try reader.blob())
         createdAt = try reader.varint()
         sealedName = Array(try reader.blob())
-        networks = []
+        networks = try reader.networks()
     }
 
     package func fold(

@@ -46,14 +46,10 @@ package struct TokenRow: Row {
         writer.varint(renewedAt)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 2)
-        renewedAt = try reader.varint()
-    }
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         userID = try reader.string()
         deviceID = try reader.string()
-        renewal = version > 1 ? try reader.varint() : 0
-        renewedAt = 0
+        renewal = try reader.varint()
+        renewedAt = try reader.varint()
     }
 }
 

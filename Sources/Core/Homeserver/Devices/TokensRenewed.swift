@@ -7,7 +7,7 @@ package struct TokensRenewed: FactPayload {
     package static var retention: Retention { .passing }
     package var tokenMAC: [UInt8]
     package var renewal: UInt64
-    /// Milliseconds since 1970; 0 in what earlier releases wrote.
+    /// Milliseconds since 1970.
     package var takenUpAt: UInt64
 
     package init(tokenMAC: [UInt8], renewal: UInt64, takenUpAt: UInt64) {
@@ -23,14 +23,9 @@ package struct TokensRenewed: FactPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 1)
-        takenUpAt = try reader.varint()
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         tokenMAC = Array(try reader.blob())
         renewal = try reader.varint()
-        takenUpAt = 0
+        takenUpAt = try reader.varint()
     }
 
     package func fold(

@@ -113,14 +113,6 @@ package struct Factors: Versioned {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: 1)
-        userLinks = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            try ForeignIdentity(from: &reader)
-        }
-        revocationCount = try reader.varint()
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         if try reader.bool() {
             authenticator = Authenticator(
                 secret: Array(try reader.blob()),
@@ -140,8 +132,10 @@ package struct Factors: Versioned {
         }
         answered = try reader.names()
         approvals = try reader.names()
-        // Version 1 did not record who added a link, so none of its links is trusted.
-        userLinks = identities
+        userLinks = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
+            try ForeignIdentity(from: &reader)
+        }
+        revocationCount = try reader.varint()
     }
 }
 

@@ -26,8 +26,6 @@ package struct BackUpKeys: CommandPayload {
 
     /// Of one command: as much as goes into one turn of the host without others noticing.
     package static let keysMax = 100
-    /// What commands and records of earlier releases have at most.
-    fileprivate static let keysReadMax = 1_000
     /// Of one backup: a session for each device and week in each encrypted room.
     package static let countMax: UInt64 = 50_000
 
@@ -188,7 +186,7 @@ extension ByteWriter {
 
 extension ByteReader {
     fileprivate mutating func backedUpKeys() throws(DecodeError) -> [BackUpKeys.Key] {
-        try list(limit: BackUpKeys.keysReadMax) { reader throws(DecodeError) in
+        try list(limit: BackUpKeys.keysMax) { reader throws(DecodeError) in
             try BackUpKeys.Key(from: &reader)
         }
     }

@@ -39,13 +39,9 @@ package struct ChangeNode: CommandPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: Self.version)
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         node = NodeID(try reader.u32())
         switch try NodeStanding(from: &reader) {
-        case .member: change = .join(try NodeDescription(from: &reader, version: version))
+        case .member: change = .join(try NodeDescription(from: &reader))
         case .draining: change = .drain
         case .removed: change = .remove
         case .erased: change = .ringsDestroyed

@@ -22,13 +22,9 @@ package struct NodeChanged: FactPayload {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: Self.version)
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         node = NodeID(try reader.u32())
         standing = try NodeStanding(from: &reader)
-        description = try NodeDescription(from: &reader, version: version)
+        description = try NodeDescription(from: &reader)
     }
 
     package func fold(into rows: inout RowFolder, at place: FactPlace) throws {

@@ -40,7 +40,7 @@ package struct NodeDescription: Hashable, Sendable {
         self.key = key
     }
 
-    /// Of all that holds one: 1 had no key.
+    /// The format version of every fact, command and row that contains a node description.
     static let version: UInt8 = 2
 
     package static let unknown = NodeDescription(name: "", address: "")
@@ -53,12 +53,12 @@ package struct NodeDescription: Hashable, Sendable {
         writer.blob(key)
     }
 
-    init(from reader: inout ByteReader, version: UInt8 = Self.version) throws(DecodeError) {
+    init(from reader: inout ByteReader) throws(DecodeError) {
         name = try reader.string()
         address = try reader.string()
         region = try reader.string()
         zone = try reader.string()
-        key = version < 2 ? [] : Array(try reader.blob())
+        key = Array(try reader.blob())
     }
 }
 
@@ -81,12 +81,8 @@ package struct NodeRow: Row {
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        try self.init(from: &reader, version: Self.version)
-    }
-
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
         standing = try NodeStanding(from: &reader)
-        description = try NodeDescription(from: &reader, version: version)
+        description = try NodeDescription(from: &reader)
     }
 }
 

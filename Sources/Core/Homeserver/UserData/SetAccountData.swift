@@ -51,13 +51,6 @@ package struct SetAccountData: CommandPayload {
         replacing = try reader.basis()
     }
 
-    package init(from reader: inout ByteReader, version: UInt8) throws(DecodeError) {
-        userID = try reader.string()
-        roomID = try reader.string()
-        type = try reader.string()
-        content = Array(try reader.blob())
-    }
-
     package var bytesRecorded: Int { content.count + Command.bytesAround }
 
     /// Entries under way are not counted yet: a few may pass the cap together.

@@ -76,7 +76,7 @@ extension Gateway {
 
     /// Known to nobody else: whoever could guess it would learn whether the person was warned.
     private func noticeRoomID(of userID: String, _ number: Int) -> String {
-        let key = node.tokenKey.expanded(info: Array("rooms for notices".utf8))
+        let key = node.tokenKey.expanded(for: .serverNoticeRoomID)
         let mac = Cipher.hmacSHA256(key: key, Array("\(number) \(userID)".utf8))
         return "!\(Base64.encode(mac.prefix(18), urlSafe: true)):\(settings.serverName)"
     }

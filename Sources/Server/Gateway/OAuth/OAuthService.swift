@@ -20,13 +20,12 @@ struct OAuthService: Sendable {
 
     init(key: SecretKey, incarnation: UInt64) {
         clients = OAuthClients(key: key)
-        codes = SealedNotes(key: key, for: "authorization codes")
-        logins = SealedNotes(key: key, for: "logins on the login page")
-        people = SealedNotes(key: key, for: "people in browsers")
+        codes = SealedNotes(key: key, for: .authorizationCode)
+        logins = SealedNotes(key: key, for: .loginForm)
+        people = SealedNotes(key: key, for: .browserSession)
         // A restore ends them all: it may leave out the account by which an invitation was used up.
-        let history = incarnation > 1 ? " \(incarnation)" : ""
-        links = SealedNotes(key: key, for: "personal links" + history)
-        trips = SealedNotes(key: key, for: "logins at providers")
+        links = SealedNotes(key: key, for: .oneTimeLink, number: incarnation)
+        trips = SealedNotes(key: key, for: .oidcState)
         foreigners = ForeignNames(key: key)
         written = WrittenSecrets(key: key)
         passkeys = Passkeys(key: key)

@@ -18,10 +18,10 @@ extension Endpoint {
         // The same filter again has the same ID: clients store theirs at every start. Keyed, so
         // that the ID tells nobody what the filter says.
         var name = ByteWriter(reserving: 64 + content.count)
-        name.string("filter")
         name.string(user)
         name.raw(content)
-        let mac = Cipher.hmacSHA256(key: call.gateway.node.tokenKey, name.bytes)
+        let key = call.gateway.node.tokenKey.expanded(for: .filterID)
+        let mac = Cipher.hmacSHA256(key: key, name.bytes)
         let id = Base64.encode(mac.prefix(12), urlSafe: true)
         if try await call.ownAccount().filter(id) == nil {
             try await call.perform(

@@ -5,7 +5,7 @@ import MatrixModel
 package struct ForeignNames: Sendable {
     private let key: SecretKey
 
-    package init(key: SecretKey) { self.key = key.expanded(info: Array("foreign accounts".utf8)) }
+    package init(key: SecretKey) { self.key = key.expanded(for: .externalIdentity) }
 
     package func name(of subject: String, at provider: String) -> String {
         let mac = Cipher.hmacSHA256(key: key, Array(provider.utf8) + [0] + Array(subject.utf8))

@@ -6,7 +6,7 @@ package struct WrittenSecrets: Sendable {
     private static let appPasswordPrefix = "wap-"
     private let key: SecretKey
 
-    package init(key: SecretKey) { self.key = key.expanded(info: Array("written secrets".utf8)) }
+    package init(key: SecretKey) { self.key = key.expanded(for: .recoveryCode) }
 
     /// 80 bits: 16 letters and digits, in groups.
     /// - Parameter random: 10 fresh random bytes.

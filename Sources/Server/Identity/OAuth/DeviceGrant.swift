@@ -17,13 +17,13 @@ package struct DeviceGrant: Sendable {
 
     /// - Parameter incarnation: nothing from before a restore opens, for it may have been used up or logged out since.
     package init(key: SecretKey, incarnation: UInt64) {
-        self.key = key.expanded(info: Array("desks \(incarnation)".utf8))
-        deviceCodes = SealedNotes(key: self.key, for: "device codes")
-        tokens = SealedNotes(key: self.key, for: "tokens")
+        self.key = key.expanded(for: .cliLogin, number: incarnation)
+        deviceCodes = SealedNotes(key: self.key, for: .cliDeviceCode)
+        tokens = SealedNotes(key: self.key, for: .cliToken)
     }
 
-    private func letters(_ count: Int, of text: String) -> String {
-        String(Base32.encode(Cipher.hmacSHA256(key: key, Array(text.utf8))).prefix(count))
+    private func letters(_ count: Int, _ label: KeyDerivationLabel, of text: String) -> String {
+        String(Base32.encode(Cipher.hmacSHA256(key: key, label.bytes + text.utf8)).prefix(count))
     }
 
     /// A code however it was typed. No code has a digit that looks like a letter.
@@ -46,8 +46,8 @@ package struct DeviceGrant: Sendable {
         random: (Int) -> [UInt8]
     ) -> (user: String, device: String) {
         var user = Base32.encode(random(5))
-        user += letters(4, of: "network \(user) \(network)")
-        user += letters(4, of: "minute \(user) \(now / Self.minute)")
+        user += letters(4, .cliUserCodeNetwork, of: "\(user) \(network)")
+        user += letters(4, .cliUserCodeTime, of: "\(user) \(now / Self.minute)")
         let end = now + Self.codeLifetime
         return (
             user, deviceCodes.seal(Array(user.utf8), until: end, nonce: random(Cipher.nonceCount))
@@ -59,12 +59,14 @@ package struct DeviceGrant: Sendable {
         let start = userCode.prefix(12)
         return ((now - min(now, Self.codeLifetime)) / Self.minute...now / Self.minute + 1).contains
         {
-            userCode == start + letters(4, of: "minute \(start) \($0)")
+            userCode == start + letters(4, .cliUserCodeTime, of: "\(start) \($0)")
         }
     }
 
     package func wasAskedFor(_ userCode: String, from network: String) -> Bool {
-        userCode.dropFirst(8).hasPrefix(letters(4, of: "network \(userCode.prefix(8)) \(network)"))
+        userCode.dropFirst(8).hasPrefix(
+            letters(4, .cliUserCodeNetwork, of: "\(userCode.prefix(8)) \(network)")
+        )
     }
 
     /// Nil for one that is over.
@@ -77,7 +79,7 @@ package struct DeviceGrant: Sendable {
     /// What the page shows to who approved, and the terminal has to bring: 40 bits. Whoever sent somebody a user code
     /// does not see it.
     package func answer(to userCode: String, by userID: String) -> String {
-        letters(8, of: "answer \(userCode) \(userID)")
+        letters(8, .cliConfirmationCode, of: "\(userCode) \(userID)")
     }
 
     // MARK: Tokens

@@ -10,7 +10,7 @@ package struct IdentityTokens: Sendable {
     private let name: String
 
     package init(key: SecretKey) {
-        let seed = key.expanded(info: Array("ID tokens".utf8)).exposedBytes
+        let seed = key.expanded(for: .idToken).exposedBytes
         guard let signing = SigningKey(version: "1", seed: seed) else {
             preconditionFailure("any 32 bytes are a signing key")
         }

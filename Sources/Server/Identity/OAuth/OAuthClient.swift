@@ -117,7 +117,7 @@ package struct OAuthClients: Sendable {
     private let key: SecretKey
 
     package init(key: SecretKey) {
-        self.key = key.expanded(info: Array("OAuth clients".utf8))
+        self.key = key.expanded(for: .oauthClientID)
     }
 
     package func id(of client: OAuthClient) -> String {

@@ -13,9 +13,9 @@ package struct SealedNotes: Sendable {
 
     private let key: SecretKey
 
-    /// - Parameter use: notes of one use open as no other.
-    package init(key: SecretKey, for use: String) {
-        self.key = key.expanded(info: Array(use.utf8))
+    /// Derives the envelope key. An envelope can be opened only with the same label and number.
+    package init(key: SecretKey, for label: KeyDerivationLabel, number: UInt64? = nil) {
+        self.key = key.expanded(for: label, number: number)
     }
 
     /// - Parameter nonce: 12 fresh random bytes.

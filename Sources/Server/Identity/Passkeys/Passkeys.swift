@@ -33,8 +33,8 @@ package struct Passkeys: Sendable {
     private let handles: SecretKey
 
     package init(key: SecretKey) {
-        questions = SealedNotes(key: key, for: "questions to passkeys")
-        handles = key.expanded(info: Array("names of people to passkeys".utf8))
+        questions = SealedNotes(key: key, for: .passkeyChallenge)
+        handles = key.expanded(for: .passkeyUserHandle)
     }
 
     // MARK: Questions

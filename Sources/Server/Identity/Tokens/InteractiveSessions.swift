@@ -43,8 +43,8 @@ package struct InteractiveSessions: Sendable {
     private let secrets: SecretKey
 
     package init(key: SecretKey) {
-        notes = SealedNotes(key: key, for: "interactive sessions")
-        secrets = key.expanded(info: Array("secrets of interactive sessions".utf8))
+        notes = SealedNotes(key: key, for: .interactiveAuthSession)
+        secrets = key.expanded(for: .interactiveAuthSecret)
     }
 
     /// - Parameters:

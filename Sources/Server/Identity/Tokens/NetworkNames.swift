@@ -4,7 +4,7 @@ package import Encryption
 package struct NetworkNames: Sendable {
     private let key: SecretKey
 
-    package init(key: SecretKey) { self.key = key.expanded(info: Array("networks".utf8)) }
+    package init(key: SecretKey) { self.key = key.expanded(for: .loginNetwork) }
 
     /// Never 0.
     package func name(of network: String) -> UInt64 {

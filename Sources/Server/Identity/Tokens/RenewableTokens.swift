@@ -30,8 +30,8 @@ package struct RenewableTokens: Sendable {
     private let secrets: SecretKey
 
     package init(key: SecretKey) {
-        seals = key.expanded(info: Array("seals of renewable tokens".utf8))
-        secrets = key.expanded(info: Array("secrets of renewable tokens".utf8))
+        seals = key.expanded(for: .refreshTokenMAC)
+        secrets = key.expanded(for: .refreshTokenSecret)
     }
 
     package func mac(of secret: [UInt8]) -> [UInt8] {

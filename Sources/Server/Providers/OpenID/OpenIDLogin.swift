@@ -38,15 +38,15 @@ package struct OpenIDLogin: Sendable, Hashable {
         secret = Array(try reader.raw(Self.secretCount))
     }
 
-    private func word(for use: String) -> String {
-        Base64.encode(Cipher.hmacSHA256(key: secret, Array(use.utf8)), urlSafe: true)
+    private func derivedValue(for label: KeyDerivationLabel) -> String {
+        Base64.encode(Cipher.hmacSHA256(key: secret, label.bytes), urlSafe: true)
     }
 
     /// Only who asked for the code can spend it (RFC 7636).
-    package var verifier: String { word(for: "verifier") }
+    package var verifier: String { derivedValue(for: .oidcCodeVerifier) }
     package var challenge: String {
         Base64.encode(Cipher.sha256(Array(verifier.utf8)), urlSafe: true)
     }
     /// Comes back in the ID token: it answers this login and no other.
-    package var nonce: String { word(for: "nonce") }
+    package var nonce: String { derivedValue(for: .oidcNonce) }
 }

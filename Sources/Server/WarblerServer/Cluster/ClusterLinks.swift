@@ -86,7 +86,7 @@ final class ClusterLinks: Sendable {
 
     /// The same for as long as the node exists: no change of the root key touches it.
     static func key(of ring: KeyRing) -> NodeKey {
-        NodeKey(Cipher.derive(from: ring.current(.node).secret, info: "warbler/peer-key/1"))
+        NodeKey(Cipher.derive(from: ring.current(.node).secret, for: .peerKey))
     }
 
     /// What the node's settings say of the others.

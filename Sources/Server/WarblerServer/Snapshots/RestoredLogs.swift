@@ -259,7 +259,7 @@ struct RestoredLogs {
     }
 
     private mutating func endLogs() throws {
-        // Older backups have none: it begins with the restore.
+        // The audit log comes from the newest timeline, which may be unreadable in the backup.
         if logs[.audit] == nil { logs[.audit] = restoration.begin(.audit, in: store, into: &batch) }
         guard logs.count == PartitionMap(count: Int(manifest.partitions)).shipped.count else {
             throw StartFailure(

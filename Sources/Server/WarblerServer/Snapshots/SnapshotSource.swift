@@ -30,13 +30,13 @@ struct SnapshotSource: Sendable {
     }
 
     var recordsKey: SecretKey {
-        Cipher.derive(from: node.serverSecret(.tokenMAC), info: "warbler/backup-records/1")
+        Cipher.derive(from: node.serverSecret(.tokenMAC), for: .backupRecords)
     }
 
     // MARK: Targets
 
     private var accessKey: SecretKey {
-        Cipher.derive(from: node.serverSecret(.tokenMAC), info: "warbler/backup-access/1")
+        Cipher.derive(from: node.serverSecret(.tokenMAC), for: .backupCredentials)
     }
 
     /// What opens a target, for the log: nobody but the servers reads it there.

@@ -193,7 +193,7 @@ struct AuthorizationCodeTests {
 
     @Test("A code is good for the client that asked, for one address, for five minutes")
     func codes() throws {
-        let notes = SealedNotes(key: key, for: "codes")
+        let notes = SealedNotes(key: key, for: .authorizationCode)
         let nonce = [UInt8](repeating: 1, count: Cipher.nonceCount)
         let code = AuthorizationCode(
             id: [UInt8](repeating: 2, count: AuthorizationCode.idCount),
@@ -206,7 +206,7 @@ struct AuthorizationCodeTests {
         let end = 1_000 + AuthorizationCode.lifetime
         #expect(AuthorizationCode.open(text, by: notes, now: end) == code)
         #expect(AuthorizationCode.open(text, by: notes, now: end + 1) == nil)
-        let others = SealedNotes(key: key, for: "logins")
+        let others = SealedNotes(key: key, for: .loginForm)
         #expect(AuthorizationCode.open(text, by: others, now: 0) == nil)
         #expect(AuthorizationCode.open(String(text.dropLast(3)), by: notes, now: 0) == nil)
         func isFor(_ client: String, _ redirect: String, _ verifier: String) -> Bool {
@@ -221,7 +221,7 @@ struct AuthorizationCodeTests {
 
     @Test("A half-finished login goes on in the browser where it began")
     func logins() throws {
-        let notes = SealedNotes(key: key, for: "logins")
+        let notes = SealedNotes(key: key, for: .loginForm)
         let nonce = [UInt8](repeating: 1, count: Cipher.nonceCount)
         let mine = Digest(of: [1])
         let person = ProvenPerson(userID: "@a:t", passwordVersion: 3, provenAt: 9)

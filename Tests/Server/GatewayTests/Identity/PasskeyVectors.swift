@@ -1,16 +1,18 @@
 import Testing
 
-/// What passkeys answered to the questions of `PasskeyTests`: a whole device of the package `soft-webauthn`, and two
-/// more kinds of keys by the packages `fido2` and `cryptography`. The questions were sealed there, too, by what
-/// `Specs/Reference/Formats/AccessToken.md` says.
+/// WebAuthn responses to the challenges of `PasskeyTests`, created by independent implementations.
+///
+/// The client data and the layout of the authenticator data come from the Python packages
+/// `soft-webauthn` (ES256) and `fido2`. The keys, the signatures and the encrypted challenges come
+/// from the package `cryptography`, following `Specs/Reference/Formats/AccessToken.md`.
 struct PasskeyVector: Sendable, CustomTestStringConvertible {
     static let questionToAdd = """
-        AQEBAQEBAQEBAQEB7wuWujCaxNfo03uDDFuTa675_XHNg7qLL6ahyQR_x1lnXc6RB7SbZzyy_-fgYBGvlROpA1\
-        OqyLJctYIMQ7sboIBh3Q
+        AQEBAQEBAQEBAQEBarjsqnO0iZsPmW55DEh7xWoFmn2CgoPWuQOUkgSEbyCtdu2e76B_fcgIQzV1dCuD9EVHOB\
+        2tlw09bMOrJj086nDqjA
         """
     static let questionToProve = """
-        AgICAgICAgICAgICZnK0wZ2fR6vJdxAJBHFI9zG0y_VwnHUmMYEahAXDBY1-mG0JuwsftHx-P7A3ywnuAIkc4R\
-        C3k1Aws94t2EFisAyYVw
+        AgICAgICAgICAgICP3W9_saAMT-EufH2Y3bWlNkwbkbxWx5W_M5VgAhvnQs972rZa932z_MT4LWHFpXdsb98Wy\
+        b39VJAELMVggfKu5E4jA
         """
 
     let testDescription: String
@@ -32,8 +34,8 @@ struct PasskeyVector: Sendable, CustomTestStringConvertible {
                 """#,
             dataToAdd: """
                 yC4dhRT9Zyx5ZFmoriKuwiO3YClQ2v4xtgPbhRtuG_tBAAAAAAAAAAAAAAAAAAAAAAAAAAAAIDR7n0\
-                LVBL5LJC_b8-pT0xLLPyhp_Wke_kuJkZEaDWr0pQECAyYgASFYIID4kaIm8Zb-ofxMY7_7WFUh01RX\
-                VJdxY9GlfGoGRJrjIlggTvb8KRMyhd5ah8jmVMHQiHuk66PMpKG7oOyoGOvhUGo
+                LVBL5LJC_b8-pT0xLLPyhp_Wke_kuJkZEaDWr0pQECAyYgASFYIIAZmxarD0DV-L0cxSRZv0mZmMa1\
+                LDRNRr2FS4Hy4sD1IlggmUMfLb3VfX2IsUQdfS5F18NsrsK1Mj8cKS76Tw2PiO4
                 """,
             id: "NHufQtUEvkskL9vz6lPTEss_KGn9aR7-S4mRkRoNavQ",
             clientDataToProve: #"""
@@ -42,8 +44,8 @@ struct PasskeyVector: Sendable, CustomTestStringConvertible {
                 """#,
             dataToProve: "yC4dhRT9Zyx5ZFmoriKuwiO3YClQ2v4xtgPbhRtuG_sBAAAAAQ",
             signature: """
-                MEUCIBMtIZZKh62EO53TR9_bGyPEPxF1oBa9qvXRmPYQLUnMAiEAlLpBbG_ZcY4tK0MK_13Z-jkGQc\
-                yP60jTUXEcQnUDrHU
+                MEUCIQDOvbdOp5KDA98ndj-B8Lik0IZtc_0xVCJIJ58D34qxIgIgIJ_ccCq72P6SdJf8Q9xPiRZ80I\
+                gaA6Po7J7IuvsTrDU
                 """,
             signCount: 1
         ),
@@ -55,7 +57,7 @@ struct PasskeyVector: Sendable, CustomTestStringConvertible {
                 """#,
             dataToAdd: """
                 yC4dhRT9Zyx5ZFmoriKuwiO3YClQ2v4xtgPbhRtuG_vFAAAAAAAAAAAAAAAAAAAAAAAAAAAAELzekY\
-                1pJilxHuGC-_zu9KWkAQEDJyAGIVgghdzAhRikwrSeZdymx9-5XOxI4L1LTut3eB37deApUtiha2Ny\
+                1pJilxHuGC-_zu9KWkAQEDJyAGIVggf4-yponZtGKlpH19gUFoba6HVBWrhPwyDA00eqMkn3Wha2Ny\
                 ZWRQcm90ZWN0Ag
                 """,
             id: "vN6RjWkmKXEe4YL7_O70pQ",
@@ -65,8 +67,8 @@ struct PasskeyVector: Sendable, CustomTestStringConvertible {
                 """#,
             dataToProve: "yC4dhRT9Zyx5ZFmoriKuwiO3YClQ2v4xtgPbhRtuG_sFAAAAAA",
             signature: """
-                7w89G51JAQuHElApi2kO3wY4fclfIH6MaEHE1W4ZzNSuT1Qy7ZPgozU-CDbCe3TXBcVKjD9d8x04HY\
-                0NTp3dBw
+                b1dftUp75lhOmYaZbghLWpwuB4uMX0lLjfV14MtGpe0EjwwrEdHxMIjyORM2Y9P_OfTp5LP-mH1srb\
+                ZDHF8bBQ
                 """,
             signCount: 0
         ),
@@ -78,11 +80,11 @@ struct PasskeyVector: Sendable, CustomTestStringConvertible {
                 """#,
             dataToAdd: """
                 yC4dhRT9Zyx5ZFmoriKuwiO3YClQ2v4xtgPbhRtuG_vFAAAAAAAAAAAAAAAAAAAAAAAAAAAAEJkQnD\
-                VfIUHqItZD-Rpm2yakAQMDOQEAIFkBAM62QUoI6nuGjSFilWx-O6dsVqBzSaF5B6ZfbWe_kKlXR-5x\
-                c5JN3RGv3zUBe_dvH4rkS7TddDJejsmm1XUiJjfOqQa3oz4aCL6O0whr6enejWukDIxfJ65wCDUiJu\
-                a3lKkbbs3WVTOcuiCl_xLRdWrS2V6I6nMf-vaL3Iq_FYIp2g827So8NvnzsrrAmRFfafeLBwxPlLcx\
-                InB6VRlPKda16ZxCQsdfpMosk8q74lydE_XukDdv_3fmIykDT5ANWb7blX7vFJruO18QmjJoiHYMxe\
-                vrJsvlVWpCHZsKwMvQI4Rkbge471P4b3axE1LR6p0cMxFHkY-vihPvkjPtMC0hQwEAAaFrY3JlZFBy\
+                VfIUHqItZD-Rpm2yakAQMDOQEAIFkBAMX6u3wduS-qpJGmGl3nvCQfJu8vwpyqqwDEYlEJ48XxVdj1\
+                OnDftMJEOlvpgYX9fqruz9fqDE1mslK3o8NdtmemJcI94K1zlMgypmo6tgfToqj3-88tydEJs-gFTw\
+                CB5Obyk4-wDbZlytRGfqJNS3ycJvjNUrNiho8v0R3LXef36gX6X_EqQJbG3BhhvXIypd1EOtQ1P7ZP\
+                TX8_AHYYFP4jaz-vOq2nbuSKTmMzJcPdJNPEepo-bcBCmoEf37JtVEWzo-oy7EXPLCR-pXR8jAU3Q3\
+                EVbNXRW1X4BhBqbc0x3_1uQ19Uso2n9L5tuav6w7BQEs5CLXeI44cidol0ZBEhQwEAAaFrY3JlZFBy\
                 b3RlY3QC
                 """,
             id: "mRCcNV8hQeoi1kP5GmbbJg",
@@ -92,11 +94,11 @@ struct PasskeyVector: Sendable, CustomTestStringConvertible {
                 """#,
             dataToProve: "yC4dhRT9Zyx5ZFmoriKuwiO3YClQ2v4xtgPbhRtuG_sFAAAAAA",
             signature: """
-                Ok3PQgwhhc-c7qVUtpZKr2LbFwu3GfiItGr3cRSuSIlVcRejpg0xGwziyq6yEuipw7XDZB813GMK2C\
-                kPtwdwC2FR9CpkvJZT0NPn5TBD9dl7KcZ5CR7g5Qih3igfw1yvo4kCQfySk5w0FX48QGTVAXULEzIz\
-                _ulnIZyeHFZiyQAAQvf4s-v_cOZGxdIZ8nPA52tZC3uuO4oKBXExXaZpZC-vNbnclaDALWm6eVkQxo\
-                b-pw2WtzPTrgN7HSVWwzFEh8oEa0HCU_iyke5Kotvq0Ons0a6WKTkKzKLnDlL7nvdqbSWj5JWFTV3X\
-                rsbiFvSoeyJ-2RLaFAVBZfFVlazW7Q
+                nUa5EChz3CHjMEvUhyL0LnGLSDiritNto3hTemN4w-5AA7KZNTuFhOGn7JTKeJb5pf4ca8zOrZ12LU\
+                T10pRE7XpBbcQB5dgxHzEyI4rGzu1T9KeePMVwPPsOqwi3kTymHkNQbTz7Kp_6IJNxqqyiIzvLXOyO\
+                IrhVnhXV7ko_suc_nmmR78W9_ZfkIoIEJ6LFEwotsJOmrSMozSeT7zYcWodZhhDOc-IjfeVfmW2zBM\
+                JLACnWTERLNV3WP-2md8eyF-9nF-k354IWX7PHN7q1AUnAUvM6R-rrGTkIsdl5ROXm_2ASXNQ8HTuC\
+                CqkmivZc9j5yNBN3KtxdRBjAUzfQew
                 """,
             signCount: 0
         ),
