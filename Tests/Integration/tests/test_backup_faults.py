@@ -357,15 +357,14 @@ def _put(copy, node):
 
 def _lose_keys(node):
     """Damages records of the key partition, and accepts that they are lost."""
-    wal, size = write_ahead.largest(node)
-    writes = write_ahead.writes(node, wal)
-    for byte in range(write_ahead.HEADER_BYTES + 99, size, write_ahead.BLOCK_BYTES):
-        hit = [index for name, index in write_ahead.at_stake(writes, byte) if name == "keys"]
-        # The server's own are in the first ones.
-        if hit and min(hit) > 3:
-            break
+    wal, _ = write_ahead.largest(node)
+    # Entries 1 to 3 hold the server's own keys, without which the node cannot start.
+    write = next(
+        write for write in write_ahead.writes(node, wal)
+        if min((index for name, index in write.records if name == "keys"), default=0) > 3
+    )  # fmt: skip
     with open(wal, "r+b") as file:
-        file.seek(byte)
+        file.seek(write.end - 4)
         file.write(b"oops")
     offline = ["--config", str(node.config)]
     found = json.loads(node.cli("log", "verify", "--json", *offline, check=False).stdout)["corrupt"]
