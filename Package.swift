@@ -111,7 +111,7 @@ let package = Package(
         pure("Primitives", in: "Core"),
         pure("Raft", in: "Core", ["Primitives"]),
         pure("MatrixModel", in: "Core", ["Primitives", crypto]),
-        pure("MatrixRules", in: "Core", ["MatrixModel"]),
+        pure("MatrixRules", in: "Core", ["Primitives", "MatrixModel"]),
         pure(
             "Homeserver",
             in: "Core",
@@ -149,7 +149,7 @@ let package = Package(
 
         // MARK: Cluster
         .target(name: "CSemaphore", path: "Sources/Cluster/CSemaphore"),
-        effectful("Threads", in: "Cluster", ["CSemaphore"]),
+        effectful("Threads", in: "Cluster", ["Primitives", "CSemaphore"]),
         pure(
             "Partitions",
             in: "Cluster",
@@ -201,7 +201,7 @@ let package = Package(
             linkerSettings: [.linkedLibrary("qrencode")]
         ),
         effectful("HTTPService", in: "Server", ["Primitives", "CZlib", logging] + nio),
-        effectful("Egress", in: "Server", ["Threads"] + outgoing),
+        effectful("Egress", in: "Server", ["Threads", "Primitives"] + outgoing),
         .target(
             name: "CFido",
             path: "Sources/Server/CFido",
@@ -238,7 +238,10 @@ let package = Package(
         effectful(
             "Media",
             in: "Server",
-            ["Primitives", "Encryption", "Blobs", "Partitions", "Threads", "CSandbox"]
+            [
+                "Primitives", "Encryption", "Blobs", "Partitions", "Threads", "CSandbox",
+                "MatrixModel",
+            ]
         ),
         effectful(
             "Gateway",
@@ -327,6 +330,12 @@ let package = Package(
 
         // MARK: Tests
         .target(name: "CTestParallelism", path: "Tests/Parallelism", publicHeadersPath: "."),
+        .target(
+            name: "TestLiterals",
+            dependencies: ["Primitives", "MatrixModel"],
+            path: "Tests/Support/TestLiterals",
+            swiftSettings: settings
+        ),
         .target(name: "Programs", path: "Tests/Programs", swiftSettings: settings),
         .executableTarget(
             name: "record-forger",
@@ -358,14 +367,18 @@ let package = Package(
         ),
         tests("FuzzCorpusTests", at: "Fuzz/Replay", ["FuzzTargets"]),
         tests("MatrixModelTests", at: "Core/MatrixModelTests", ["MatrixModel", "Primitives"]),
-        tests("MatrixRulesTests", at: "Core/MatrixRulesTests", ["MatrixRules", "MatrixModel"]),
+        tests(
+            "MatrixRulesTests",
+            at: "Core/MatrixRulesTests",
+            ["MatrixRules", "MatrixModel", "Primitives"]
+        ),
         tests("RaftTests", at: "Core/RaftTests", ["Raft", "Primitives"]),
         tests(
             "RaftClusterTests",
             at: "Cluster/RaftClusterTests",
             [
                 "Primitives", "Raft", "Homeserver", "Keyspace", "KeyValue", "Encryption",
-                "MessageLog", "Projections", "Partitions",
+                "MessageLog", "Projections", "Partitions", "MatrixModel",
             ]
         ),
         tests(
@@ -388,7 +401,10 @@ let package = Package(
         tests(
             "MediaTests",
             at: "Server/MediaTests",
-            ["Media", "Blobs", "Encryption", "Partitions", "Primitives", "Threads"]
+            [
+                "Media", "Blobs", "Encryption", "Partitions", "Primitives", "Threads",
+                "MatrixModel", "TestLiterals",
+            ]
         ),
         tests("EncryptionTests", at: "Store/EncryptionTests", ["Encryption", "Primitives"]),
         tests(
@@ -407,7 +423,7 @@ let package = Package(
             at: "Server/ProvidersTests",
             [
                 "Providers", "Primitives", "MatrixModel", "Encryption", "Egress", "HTTPService",
-                "Threads", logging,
+                "Threads", "TestLiterals", logging,
             ]
         ),
         tests(
@@ -423,7 +439,7 @@ let package = Package(
         tests(
             "AuditTrailTests",
             at: "Server/AuditTrailTests",
-            ["AuditTrail", "AuditLog", "AdminProtocol", "Encryption", "KeyFiles"]
+            ["AuditTrail", "AuditLog", "AdminProtocol", "Encryption", "KeyFiles", "Primitives"]
         ),
         tests("AdminProtocolTests", at: "Server/AdminProtocolTests", ["AdminProtocol"]),
         tests("ObservabilityTests", at: "Server/ObservabilityTests", ["Observability", logging]),
@@ -433,12 +449,16 @@ let package = Package(
             [
                 "Primitives", "Raft", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "MessageLog", "Projections", "RocksKeyValue", "Partitions", "MultiRaft", "LogFiles",
+                "MatrixModel", "TestLiterals",
             ]
         ),
         tests(
             "BackupsTests",
             at: "Server/BackupsTests",
-            ["Backups", "Blobs", "Encryption", "Homeserver", "MessageLog", "Primitives"]
+            [
+                "Backups", "Blobs", "Encryption", "Homeserver", "MessageLog", "Primitives",
+                "TestLiterals",
+            ]
         ),
         tests("ArchitectureTests", at: "Architecture", []),
         tests(
@@ -452,18 +472,21 @@ let package = Package(
             at: "Cluster/MultiRaftTests",
             [
                 "Primitives", "Raft", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace",
-                "KeyValue",
-                "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft",
-                "RocksKeyValue", "Threads",
+                "KeyValue", "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft",
+                "RocksKeyValue", "Threads", "TestLiterals",
             ]
         ),
-        tests("SyncTests", at: "Core/SyncTests", ["Primitives", "MatrixModel", "Sync"]),
+        tests(
+            "SyncTests",
+            at: "Core/SyncTests",
+            ["Primitives", "MatrixModel", "Sync", "TestLiterals"]
+        ),
         tests(
             "HomeserverTests",
             at: "Core/HomeserverTests",
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Projections", "AuditLog",
+                "Encryption", "Projections", "AuditLog", "TestLiterals",
             ]
         ),
         tests(
@@ -472,12 +495,16 @@ let package = Package(
             [
                 "Primitives", "Raft", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace",
                 "KeyValue", "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft",
+                "TestLiterals",
             ]
         ),
         tests(
             "ChangeFeedTests",
             at: "Cluster/ChangeFeedTests",
-            ["Primitives", "Homeserver", "Keyspace", "Projections", "MultiRaft"]
+            [
+                "Primitives", "Homeserver", "Keyspace", "Projections", "MultiRaft", "MatrixModel",
+                "TestLiterals",
+            ]
         ),
         tests("ThreadsTests", at: "Cluster/ThreadsTests", ["Threads"]),
         tests(
@@ -486,7 +513,7 @@ let package = Package(
             [
                 "Primitives", "Raft", "Homeserver", "Keyspace", "KeyValue", "Encryption",
                 "MessageLog", "Projections", "RocksKeyValue", "Partitions", "MultiRaft", "Threads",
-                "PeerLinks",
+                "PeerLinks", "MatrixModel", "TestLiterals",
             ] + sockets
         ),
         tests(
@@ -494,7 +521,7 @@ let package = Package(
             at: "Server/ReadingTests",
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Projections", "MultiRaft", "Sync", "Reading",
+                "Encryption", "Projections", "MultiRaft", "Sync", "Reading", "TestLiterals",
             ]
         ),
         tests(
@@ -504,8 +531,7 @@ let package = Package(
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Sync",
                 "HTTPService", "Identity", "Reading", "Gateway", "Threads", "Blobs", "Media",
-                "Egress", "Pushing", "Providers",
-                logging,
+                "Egress", "Pushing", "Providers", "TestLiterals", logging,
             ] + nio
         ),
     ],

@@ -39,7 +39,7 @@ enum ModuleTable {
         Module("Core/Primitives", .pure),
         Module("Core/Raft", .pure, ["Primitives"]),
         Module("Core/MatrixModel", .pure, ["Primitives", "Crypto"]),
-        Module("Core/MatrixRules", .pure, ["MatrixModel"]),
+        Module("Core/MatrixRules", .pure, ["MatrixModel", "Primitives"]),
         Module(
             "Core/Homeserver",
             .pure,
@@ -72,7 +72,7 @@ enum ModuleTable {
 
     private static let cluster = [
         Module("Cluster/CSemaphore", .foreign),
-        Module("Cluster/Threads", .effectful, ["CSemaphore"]),
+        Module("Cluster/Threads", .effectful, ["Primitives", "CSemaphore"]),
         Module(
             "Cluster/Partitions",
             .pure,
@@ -127,7 +127,7 @@ enum ModuleTable {
         Module(
             "Server/Egress",
             .effectful,
-            ["Threads", "NIOCore", "NIOPosix", "NIOSSL", "NIOHTTP1"]
+            ["Threads", "Primitives", "NIOCore", "NIOPosix", "NIOSSL", "NIOHTTP1"]
         ),
         Module("Server/CFido", .foreign),
         Module(
@@ -154,7 +154,10 @@ enum ModuleTable {
         Module(
             "Server/Media",
             .effectful,
-            ["Primitives", "Encryption", "Blobs", "Partitions", "Threads", "CSandbox"]
+            [
+                "Primitives", "Encryption", "Blobs", "Partitions", "Threads", "CSandbox",
+                "MatrixModel",
+            ]
         ),
         Module(
             "Server/Gateway",

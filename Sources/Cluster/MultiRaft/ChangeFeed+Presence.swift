@@ -1,8 +1,9 @@
+package import MatrixModel
 import Synchronization
 
 extension ChangeFeed {
     /// Has the syncs of these people look again: somebody's presence changed, which is in no log.
-    package func ring(_ userIDs: [String]) {
+    package func ring(_ userIDs: [UserID]) {
         guard !userIDs.isEmpty else { return }
         let wakes = state.withLock { state -> [Wake] in
             var woken: [Wake] = []

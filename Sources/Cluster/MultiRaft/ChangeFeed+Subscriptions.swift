@@ -1,4 +1,5 @@
 import Homeserver
+package import MatrixModel
 package import Primitives
 import Synchronization
 
@@ -61,12 +62,12 @@ package struct FeedWaiter: Sendable, Hashable {
 
 extension ChangeFeed {
     struct Subscription {
-        let userID: String
+        let userID: UserID
         let generation: UInt32
         var rooms: [Int] = []
         var serial: UInt64 = 0
         var account: AccountFloors
-        var lastUsed: UInt64
+        var lastUsed: WallTime
         var waiters: [Waiter] = []
         var isFollowed = false
     }
@@ -79,8 +80,8 @@ extension ChangeFeed {
     /// Makes or finds the user's subscription. From now on nothing of the user goes unnoticed.
     /// - Parameters:
     ///   - account: the partition of the user's account.
-    ///   - now: milliseconds, of the clock that `sweep` gets too.
-    package func listen(userID: String, account: PartitionID, now: UInt64) -> FeedListening {
+    ///   - now: A reading of the clock that is also used for `sweep`.
+    package func listen(userID: UserID, account: PartitionID, now: WallTime) -> FeedListening {
         state.withLock { state in
             let id = state.subscription(of: userID, account, now)
             return FeedListening(
@@ -99,7 +100,7 @@ extension ChangeFeed {
     /// The rooms the user was in when the caller looked, after `listen`; then listen again, for
     /// what happened in them meanwhile rang nothing. Joins that the feed heard of meanwhile stay;
     /// a leave it heard of may be undone, which wakes once too often.
-    package func follow(_ subscription: FeedSubscription, rooms: some Sequence<String>) {
+    package func follow(_ subscription: FeedSubscription, rooms: some Sequence<RoomID>) {
         state.withLock { state in
             guard state.isAlive(subscription) else { return }
             let known = Set(state.subscriptions[subscription.id]!.rooms)
@@ -117,7 +118,7 @@ extension ChangeFeed {
     package func wait(
         _ subscription: FeedSubscription,
         after serial: UInt64,
-        now: UInt64,
+        now: WallTime,
         _ wake: @escaping Wake
     ) -> FeedWaiter? {
         state.withLock { state in
@@ -156,11 +157,11 @@ extension ChangeFeed {
 
     /// What time alone changes: who stopped typing without saying so, and subscriptions nobody
     /// used. Cheap when there is nothing to do; call it about once a second.
-    package func sweep(now: UInt64) {
+    package func sweep(now: WallTime) {
         let wakes = state.withLock { state -> [Wake] in
             var woken: [Wake] = []
             for slot in Array(state.typingRooms) { state.expireTyping(slot, now, &woken) }
-            if now >= state.lastSweep + 30_000 {
+            if now >= state.lastSweep.adding(milliseconds: 30_000) {
                 state.lastSweep = now
                 state.dropIdle(now)
             }
@@ -176,9 +177,9 @@ extension ChangeFeed.State {
     }
 
     mutating func subscription(
-        of userID: String,
+        of userID: UserID,
         _ account: PartitionID,
-        _ now: UInt64
+        _ now: WallTime
     ) -> Int {
         if let known = subscriptionIDs[userID] {
             subscriptions[known]!.lastUsed = now
@@ -213,7 +214,7 @@ extension ChangeFeed.State {
         slots[slot].subscribers.append(id)
     }
 
-    mutating func unfollow(_ id: Int, _ roomID: String) {
+    mutating func unfollow(_ id: Int, _ roomID: RoomID) {
         guard let slot = slotsByRoom[roomID],
             let place = subscriptions[id]?.rooms.firstIndex(of: slot)
         else { return }
@@ -227,10 +228,10 @@ extension ChangeFeed.State {
         slots[slot].subscribers.removeLast()
     }
 
-    mutating func dropIdle(_ now: UInt64) {
+    mutating func dropIdle(_ now: WallTime) {
         for id in subscriptions.indices {
             guard let subscription = subscriptions[id], subscription.waiters.isEmpty,
-                subscription.lastUsed + ChangeFeed.idleLimit < now
+                subscription.lastUsed.adding(milliseconds: ChangeFeed.idleLimit) < now
             else { continue }
             for slot in subscription.rooms { removeSubscriber(id, from: slot) }
             subscriptionIDs[subscription.userID] = nil

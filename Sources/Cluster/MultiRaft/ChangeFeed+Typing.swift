@@ -1,5 +1,6 @@
+package import MatrixModel
 package import Partitions
-import Primitives
+package import Primitives
 import Synchronization
 
 /// Who is typing: the nodes' memory only, never logged.
@@ -10,9 +11,9 @@ import Synchronization
 /// type for ever.
 package struct TypingNews: Sendable, Equatable {
     package struct Room: Sendable, Equatable {
-        package let roomID: String
+        package let roomID: RoomID
         /// Sorted; empty when the last one stopped.
-        package let userIDs: [String]
+        package let userIDs: [UserID]
     }
     package let rooms: [Room]
     /// What the device knows once it was told: of each of the user's rooms where somebody types, in order, a
@@ -22,18 +23,17 @@ package struct TypingNews: Sendable, Equatable {
 
 extension ChangeFeed {
     struct TypingUser {
-        let userID: String
-        /// Milliseconds since 1970.
-        var until: UInt64
+        let userID: UserID
+        var until: WallTime
 
         /// Nobody said so for longer than the limit: if it seems so, the machine's time was set back since.
-        func isTyping(_ now: UInt64) -> Bool {
-            until > now && until <= now + ChangeFeed.typingLimit
+        func isTyping(_ now: WallTime) -> Bool {
+            until > now && until <= now.adding(milliseconds: ChangeFeed.typingLimit)
         }
     }
 
-    /// Somebody types in a room until a moment, or stopped (nil). Times in milliseconds.
-    package func setTyping(roomID: String, userID: String, until: UInt64?, now: UInt64) {
+    /// Somebody types in a room until a moment, or stopped (nil).
+    package func setTyping(roomID: RoomID, userID: UserID, until: WallTime?, now: WallTime) {
         let wakes = state.withLock { state -> [Wake] in
             var woken: [Wake] = []
             let slot = state.slot(roomID)
@@ -58,8 +58,8 @@ extension ChangeFeed {
     package static let typingLimit: UInt64 = 120_000
 
     /// The same, as another node says.
-    package func hear(_ typing: PeerTyping, now: UInt64) {
-        let end = now + min(typing.milliseconds, Self.typingLimit)
+    package func hear(_ typing: PeerTyping, now: WallTime) {
+        let end = now.adding(milliseconds: min(typing.milliseconds, Self.typingLimit))
         setTyping(
             roomID: typing.roomID,
             userID: typing.userID,
@@ -69,7 +69,7 @@ extension ChangeFeed {
     }
 
     /// Who types in a room now, sorted.
-    package func typing(in roomID: String, now: UInt64) -> [String] {
+    package func typing(in roomID: RoomID, now: WallTime) -> [UserID] {
         state.withLock { state in
             guard let slot = state.slotsByRoom[roomID] else { return [] }
             return state.slots[slot].typingUsers(now)
@@ -84,7 +84,7 @@ extension ChangeFeed {
         _ subscription: FeedSubscription,
         known: [UInt64],
         roomsMax: Int,
-        now: UInt64
+        now: WallTime
     ) -> TypingNews {
         let (news, wakes) = state.withLock { state -> (TypingNews, [Wake]) in
             var woken: [Wake] = []
@@ -118,7 +118,7 @@ extension ChangeFeed {
 }
 
 extension ChangeFeed.RoomSlot {
-    func typingUsers(_ now: UInt64) -> [String] {
+    func typingUsers(_ now: WallTime) -> [UserID] {
         typing.filter { $0.isTyping(now) }.map(\.userID).sorted()
     }
 
@@ -128,7 +128,7 @@ extension ChangeFeed.RoomSlot {
             typists = 0
             return
         }
-        let names = typing.map(\.userID).sorted().joined(separator: "\0")
+        let names = typing.map(\.userID).sorted().map(\.raw).joined(separator: "\0")
         typists = digest << 32 | max(1, UInt64(CRC32C.of(Array(names.utf8))))
     }
 
@@ -153,8 +153,8 @@ extension ChangeFeed.State {
 
     /// Who is no longer in a room types there no longer.
     mutating func stopTyping(
-        _ userID: String,
-        in roomID: String,
+        _ userID: UserID,
+        in roomID: RoomID,
         _ woken: inout [ChangeFeed.Wake]
     ) {
         guard let slot = slotsByRoom[roomID],
@@ -164,7 +164,7 @@ extension ChangeFeed.State {
         noteTyping(slot, &woken)
     }
 
-    mutating func expireTyping(_ slot: Int, _ now: UInt64, _ woken: inout [ChangeFeed.Wake]) {
+    mutating func expireTyping(_ slot: Int, _ now: WallTime, _ woken: inout [ChangeFeed.Wake]) {
         let before = slots[slot].typing.count
         guard before > 0 else { return }
         slots[slot].typing.removeAll { !$0.isTyping(now) }

@@ -1,5 +1,6 @@
 package import Homeserver
 import Keyspace
+package import MatrixModel
 package import Primitives
 import Synchronization
 
@@ -80,7 +81,7 @@ package final class ChangeFeed: Sendable {
 
     /// What is known of rooms since an index each, exclusive, in their order.
     package func activity(
-        of rooms: [(roomID: String, partition: PartitionID, since: LogIndex)]
+        of rooms: [(roomID: RoomID, partition: PartitionID, since: LogIndex)]
     ) -> [FeedActivity] {
         guard !rooms.isEmpty else { return [] }
         return state.withLock { state in
@@ -90,7 +91,7 @@ package final class ChangeFeed: Sendable {
 
     /// The only event that came to a room between two places; nil where more came or none, or that is not known.
     package func onlyEvent(
-        in roomID: String,
+        in roomID: RoomID,
         of partition: PartitionID,
         from lower: StreamPosition,
         to upper: StreamPosition
@@ -107,7 +108,7 @@ package final class ChangeFeed: Sendable {
     }
 
     /// From here on no receipt of a room changed; nil for unknown.
-    package func lastReceipt(in roomID: String, of partition: PartitionID) -> LogIndex? {
+    package func lastReceipt(in roomID: RoomID, of partition: PartitionID) -> LogIndex? {
         state.withLock { state in
             let place = partition.feedPlace
             guard place < state.floors.count, let floor = state.floors[place] else { return nil }
@@ -121,7 +122,7 @@ package final class ChangeFeed: Sendable {
     /// Since when nothing came to a room's timeline, or changed in it; nil where that is not known of all up to
     /// `applied`.
     package func standing(
-        of roomID: String,
+        of roomID: RoomID,
         in partition: PartitionID,
         asOf applied: LogIndex
     ) -> FeedStanding? {
@@ -201,7 +202,7 @@ extension Change {
 extension ChangeFeed {
     /// One room as the feed knows it.
     struct RoomSlot {
-        let roomID: String
+        let roomID: RoomID
         /// The latest event and the one before, zero for none since the start.
         var lastEvent = StreamPosition.zero
         var lastButOne = StreamPosition.zero
@@ -215,7 +216,7 @@ extension ChangeFeed {
     }
 
     struct State: Sendable {
-        var slotsByRoom: [String: Int] = [:]
+        var slotsByRoom: [RoomID: Int] = [:]
         var slots: [RoomSlot] = []
         /// By place of the partition; the greatest number where nothing was published yet.
         var positions: [LogIndex] = []
@@ -223,14 +224,14 @@ extension ChangeFeed {
         var floors: [LogIndex?] = []
         var subscriptions: [Subscription?] = []
         var freeSubscriptions: [Int] = []
-        var subscriptionIDs: [String: Int] = [:]
+        var subscriptionIDs: [UserID: Int] = [:]
         var generation: UInt32 = 0
         var waiterCount = 0
         var waiterSerial: UInt64 = 0
         var messagesDropped = 0
         /// Rooms where somebody types.
         var typingRooms: Set<Int> = []
-        var lastSweep: UInt64 = 0
+        var lastSweep = WallTime.zero
         /// Rooms that were left when some were last forgotten.
         var roomsKept = 0
         /// Who waits for positions, by serial.
@@ -239,7 +240,7 @@ extension ChangeFeed {
         /// By place of the partition: which milestones wait for which index of it.
         var awaited: [Int: [UInt64: LogIndex]] = [:]
 
-        mutating func slot(_ roomID: String) -> Int {
+        mutating func slot(_ roomID: RoomID) -> Int {
             if let known = slotsByRoom[roomID] { return known }
             slots.append(RoomSlot(roomID: roomID))
             slotsByRoom[roomID] = slots.count - 1
@@ -269,7 +270,7 @@ extension ChangeFeed {
         }
 
         func activity(
-            _ roomID: String,
+            _ roomID: RoomID,
             _ partition: PartitionID,
             since index: LogIndex
         ) -> FeedActivity {

@@ -1,28 +1,26 @@
 import Homeserver
 import KeyValue
 import Partitions
-import Primitives
+package import Primitives
 import Projections
 import Threads
 
 /// What a node reads its time from: the machine's clocks, or those of a simulation.
 package struct NodeTime: Sendable {
-    /// Nanoseconds of a clock that only goes forward.
-    package let monotonic: @Sendable () -> UInt64
-    /// Milliseconds since 1970.
-    package let wall: @Sendable () -> UInt64
+    package let monotonic: @Sendable () -> MonotonicTime
+    package let wall: @Sendable () -> WallTime
 
     package init(
-        monotonic: @escaping @Sendable () -> UInt64,
-        wall: @escaping @Sendable () -> UInt64
+        monotonic: @escaping @Sendable () -> MonotonicTime,
+        wall: @escaping @Sendable () -> WallTime
     ) {
         self.monotonic = monotonic
         self.wall = wall
     }
 
     package static let machine = NodeTime(
-        monotonic: { monotonicNanoseconds() },
-        wall: { wallMilliseconds() }
+        monotonic: { MonotonicTime.now },
+        wall: { WallTime.now }
     )
 }
 
@@ -52,7 +50,7 @@ struct HostLoop {
         /// Random bytes from the kernel.
         let entropy: @Sendable (Int) -> [UInt8]
         /// Told since when a partition's rows may lack something, by the clock of `NodeTime.monotonic`.
-        let fresh: @Sendable (PartitionID, _ nanoseconds: UInt64) -> Void
+        let fresh: @Sendable (PartitionID, MonotonicTime) -> Void
         /// Publishes what changed, then lets answers go.
         let after: @Sendable (HostOutput) -> Void
         /// Told between any two things that may take long: the host goes on.
@@ -70,7 +68,7 @@ struct HostLoop {
     private var pulses = PulseTimes()
     private var wantsTurn = false
     /// When what was put off has waited long enough.
-    private var pauseEnd: UInt64?
+    private var pauseEnd: MonotonicTime?
     private static var pauseNanoseconds: UInt64 { 500_000 }
     private var inputs: [HostInput] = []
     /// Entries that a turn appends, by the last of them.
@@ -85,8 +83,8 @@ struct HostLoop {
         pace = TickPace(startingAt: time.monotonic())
     }
 
-    /// When the next pass is due although nothing came in; 0 for at once.
-    var due: UInt64 { wantsTurn ? 0 : min(pace.next, pauseEnd ?? .max) }
+    /// When the next pass is due although nothing came in; `.zero` for at once.
+    var due: MonotonicTime { wantsTurn ? .zero : min(pace.next, pauseEnd ?? .distantFuture) }
 
     /// Whether passes are short and come one by one, so that whoever brings news may as well run one. Under load
     /// news are better left to gather.
@@ -111,7 +109,8 @@ struct HostLoop {
         let now = time.monotonic()
         let ticks = pace.ticks(until: now)
         if let support = Self.latestSupport(items) {
-            let before = now - UInt64(ticks) * TickPace.tickNanoseconds
+            let missed = UInt64(ticks) * TickPace.tickNanoseconds
+            let before = MonotonicTime(nanoseconds: now.nanoseconds - missed)
             inputs.append(.support(support, now: before))
         }
         for _ in 0..<ticks { inputs.append(.tick) }
@@ -130,7 +129,7 @@ struct HostLoop {
         }
         let output = try turn.run(
             inputs,
-            wallMilliseconds: time.wall(),
+            now: time.wall(),
             entropy: effects.entropy(32)
         )
         effects.goesOn()
@@ -150,14 +149,14 @@ struct HostLoop {
             if let time = pulses.time(of: pulse) { effects.fresh(partition, time) }
         }
         wantsTurn = output.wantsTurn
-        pauseEnd = output.putsOff ? pauseEnd ?? now + Self.pauseNanoseconds : nil
+        pauseEnd = output.putsOff ? pauseEnd ?? now.adding(nanoseconds: Self.pauseNanoseconds) : nil
         for newcomer in output.called {
             let (replica, rows) = try make(newcomer)
             turn.begin(replica, rows: rows)
             effects.goesOn()
             wantsTurn = true
         }
-        wasQuick = time.monotonic() < now + Self.quickNanoseconds
+        wasQuick = time.monotonic() < now.adding(nanoseconds: Self.quickNanoseconds)
         return goesOn
     }
 }

@@ -1,6 +1,7 @@
 import Homeserver
 import KeyValue
 import Partitions
+import Primitives
 import Threads
 
 /// Runs a host's loop, one pass at a time: on a thread of its own, or where news came in while that sleeps.
@@ -41,7 +42,7 @@ final class HostThread: @unchecked Sendable {
         var items: [HostLoop.Item] = []
         while inbox.take(into: &items, until: loop.due, lends: loop.isCalm) {
             // Somebody else may have done what it was woken for.
-            if items.isEmpty, loop.due > monotonicNanoseconds() { continue }
+            if items.isEmpty, loop.due > MonotonicTime.now { continue }
             guard pass(items) else { return inbox.close() }
             items.removeAll(keepingCapacity: true)
         }

@@ -1,3 +1,4 @@
+package import Primitives
 import Threads
 
 /// A queue into one thread: many fill it, one empties it whole. The owner sleeps on a condition
@@ -11,9 +12,9 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
     private enum Owner {
         case works
         /// Until then.
-        case sleeps(until: UInt64, lends: Bool)
+        case sleeps(until: MonotonicTime, lends: Bool)
         /// Somebody else does its work. It may have woken up, and waits to have it back.
-        case lent(until: UInt64, isAwaited: Bool)
+        case lent(until: MonotonicTime, isAwaited: Bool)
     }
 
     private let condition = Condition()
@@ -61,14 +62,14 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
     /// - Parameters:
     ///   - due: when the owner has something to do though nothing comes in.
     ///   - lends: whether the next to come may borrow again.
-    package func giveBack(due: UInt64?, lends: Bool) {
+    package func giveBack(due: MonotonicTime?, lends: Bool) {
         condition.lock()
         defer { condition.unlock() }
         guard case .lent(let end, let isAwaited) = owner else {
             preconditionFailure("only what was borrowed is given back")
         }
         owner = .sleeps(until: end, lends: lends)
-        if isAwaited || !items.isEmpty || isClosed || due ?? .max < end { wakeOwner() }
+        if isAwaited || !items.isEmpty || isClosed || due ?? .distantFuture < end { wakeOwner() }
     }
 
     package var isEmpty: Bool {
@@ -85,33 +86,33 @@ package final class Inbox<Item: Sendable>: @unchecked Sendable {
     }
 
     /// Swaps everything into `batch`, which the caller has emptied. Waits until there is something,
-    /// the queue is closed, `nanoseconds` (monotonic clock) have come or what was borrowed is back; with 0 it
+    /// the queue is closed, `deadline` has passed or what was borrowed is back. With `.zero` it
     /// never waits. False once closed and empty.
     ///
     /// - Parameter lends: whether others may do the owner's work while it waits here.
     package func take(
         into batch: inout [Item],
-        until nanoseconds: UInt64?,
+        until deadline: MonotonicTime?,
         lends: Bool = false
     ) -> Bool {
         condition.lock()
         defer { condition.unlock() }
-        if items.isEmpty, !isClosed, nanoseconds != 0 {
-            owner = .sleeps(until: nanoseconds ?? .max, lends: lends)
-            sleep(until: nanoseconds)
+        if items.isEmpty, !isClosed, deadline != .zero {
+            owner = .sleeps(until: deadline ?? .distantFuture, lends: lends)
+            sleep(until: deadline)
             owner = .works
         }
         swap(&items, &batch)
         return !(batch.isEmpty && isClosed)
     }
 
-    private func sleep(until nanoseconds: UInt64?) {
+    private func sleep(until deadline: MonotonicTime?) {
         while true {
             switch owner {
             case .works: return
             case .sleeps:
                 // At this very moment somebody may have begun to do its work.
-                if !condition.wait(until: nanoseconds), case .sleeps = owner { return }
+                if !condition.wait(until: deadline), case .sleeps = owner { return }
             case .lent(let end, _):
                 owner = .lent(until: end, isAwaited: true)
                 _ = condition.wait(until: nil)

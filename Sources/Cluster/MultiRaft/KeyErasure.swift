@@ -24,15 +24,14 @@ package struct KeyErasure: Sendable {
         package var census: RingCensus
         /// Whether this node leads the key partition.
         package var leads: Bool
-        /// In nanoseconds, of a clock that only goes forward.
-        package var now: UInt64
+        package var now: MonotonicTime
 
         package init(
             _ rows: KeyErasureRow,
             _ ring: ClusterRing,
             _ census: RingCensus,
             leads: Bool,
-            now: UInt64
+            now: MonotonicTime
         ) {
             self.rows = rows
             self.ring = ring
@@ -71,9 +70,9 @@ package struct KeyErasure: Sendable {
     private var trimmed: UInt32 = 0
     private var rewritten: UInt32 = 0
     /// When this node had the restatement under an epoch, and others had not.
-    private var waiting: (epoch: UInt32, since: UInt64)?
+    private var waiting: (epoch: UInt32, since: MonotonicTime)?
     /// When to ask again although nothing was heard.
-    package var due: UInt64? { waiting.map { $0.since + Self.patience } }
+    package var due: MonotonicTime? { waiting.map { $0.since.adding(nanoseconds: Self.patience) } }
 
     package init() {}
 
@@ -115,8 +114,10 @@ package struct KeyErasure: Sendable {
         return .dropEpochs(before: rows.epoch)
     }
 
-    private mutating func isPatienceOver(_ epoch: UInt32, _ now: UInt64) -> Bool {
-        if let waiting, waiting.epoch == epoch { return now >= waiting.since + Self.patience }
+    private mutating func isPatienceOver(_ epoch: UInt32, _ now: MonotonicTime) -> Bool {
+        if let waiting, waiting.epoch == epoch {
+            return now >= waiting.since.adding(nanoseconds: Self.patience)
+        }
         waiting = (epoch, now)
         return false
     }

@@ -1,7 +1,7 @@
 import Homeserver
 package import MessageLog
 import Partitions
-import Primitives
+package import Primitives
 
 /// The log's disk has not finished a sync for so long that the node must end. Others have taken over what
 /// it led; who restarts it may find a disk that works, or one that has to go.
@@ -12,7 +12,7 @@ package struct HostStalled: Error, Sendable {
     /// The type of the command that the thread was executing, or nil if it stalled elsewhere.
     package let command: String?
     /// The account that issued the command, if the command identifies one.
-    package let account: String?
+    package let account: ByteString?
 }
 
 /// Another node knows of a later start of this one: it runs on disks of the past, or on a copy of them, and
@@ -72,7 +72,7 @@ struct LivenessLoop {
         foundFloor = floor ?? .zero
         self.effects = effects
         self.time = time
-        let found = floor ?? NodeLiveness.beginning(wallMilliseconds: time.wall())
+        let found = floor ?? NodeLiveness.beginning(now: time.wall())
         liveness = NodeLiveness(
             node,
             life: life,
@@ -81,8 +81,8 @@ struct LivenessLoop {
         )
     }
 
-    /// When the next pass is due although nothing came in; `max` for never.
-    var due: UInt64 { liveness.due }
+    /// When the next pass is due although nothing came in; `.distantFuture` for never.
+    var due: MonotonicTime { liveness.due }
 
     var supported: [NodeID] { liveness.support.given.map(\.to) }
 
@@ -91,7 +91,7 @@ struct LivenessLoop {
         let output = liveness.run(
             inputs,
             now: time.monotonic(),
-            wallMilliseconds: time.wall(),
+            wallTime: time.wall(),
             syncs: effects.syncs(),
             steps: effects.steps(),
             floor: max(foundFloor, effects.floor())

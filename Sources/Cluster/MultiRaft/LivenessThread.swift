@@ -1,4 +1,5 @@
 import Partitions
+import Primitives
 import Synchronization
 import Threads
 
@@ -40,7 +41,9 @@ final class LivenessThread: Sendable {
         while true {
             inputs.removeAll(keepingCapacity: true)
             let due = loop.due
-            guard inbox.take(into: &inputs, until: due == .max ? nil : due) else { return }
+            guard inbox.take(into: &inputs, until: due == .distantFuture ? nil : due) else {
+                return
+            }
             do { try loop.pass(inputs) } catch { return failed(error) }
         }
     }

@@ -149,7 +149,7 @@ extension Node {
         let applied = try cutLogs(at: HybridTimestamp(.max)).endingNow()
         guard !isAlone else { return applied }
         let clock = applied.clock
-        let end = time.monotonic() + Self.cutSeconds * 1_000_000_000
+        let end = time.monotonic().adding(milliseconds: Self.cutSeconds * 1_000)
         // What others record at or before this clock may still be on its way here.
         while let open = partitions.first(where: { closed($0) < clock }) {
             guard time.monotonic() < end else {

@@ -76,7 +76,7 @@ extension Node {
         if let other = members.first, members.count == 1, !orphans.isEmpty {
             throw NodeError.onlyVoterLost(orphans, copiesAt: other)
         }
-        let seconds = UInt32(truncatingIfNeeded: time.wall() / 1_000)
+        let seconds = UInt32(truncatingIfNeeded: time.wall().milliseconds / 1_000)
         let replicas = lost.map(\.partition).sorted().map { partition in
             let last = ReplicaID(of: node, life: known[partition]?.life ?? 0)
             return Newcomers.Replica(partition, .next(after: last, seconds: seconds))

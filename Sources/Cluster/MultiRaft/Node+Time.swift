@@ -17,9 +17,10 @@ extension Node {
     package func closed(_ partition: PartitionID) -> HybridTimestamp { shared.closed(partition) }
 
     /// What most nodes take for the time, where this one's clock is far off theirs: else it would give out tokens that
-    /// have ended elsewhere. Milliseconds since 1970.
-    package func agreedMilliseconds(at wallMilliseconds: UInt64) -> UInt64 {
-        UInt64(clamping: Int64(clamping: wallMilliseconds) + shared.offTimeMilliseconds)
+    /// have ended elsewhere.
+    package func agreedMilliseconds(at now: WallTime) -> WallTime {
+        let agreed = Int64(clamping: now.milliseconds) + shared.offTimeMilliseconds
+        return WallTime(milliseconds: UInt64(clamping: agreed))
     }
 
     package func takeClockTrouble() -> ClockTrouble { shared.takeClockTrouble() }

@@ -224,10 +224,10 @@ package final class Node<Store: KeyValueStore>: Sendable {
         _ done: @escaping @Sendable (NodeError?) -> Void
     ) {
         guard !partitions.isEmpty else { return done(nil) }
-        let began = isAlone ? 0 : time.monotonic()
+        let began = isAlone ? .zero : time.monotonic()
         let token = shared.register(read: { [self] index in
             guard index == nil else {
-                if began > 0 { for id in partitions { shared.noteFresh(id, at: began) } }
+                if began > .zero { for id in partitions { shared.noteFresh(id, at: began) } }
                 return done(nil)
             }
             let damaged = partitions.first { !isServed($0) }
@@ -447,7 +447,7 @@ package final class Node<Store: KeyValueStore>: Sendable {
 
     /// The first start of a node founds a cluster: its own, until others join.
     private func foundCluster(_ logs: inout [PartitionID: RecoveredLog]) throws {
-        let clock = HybridTimestamp(milliseconds: time.wall())
+        let clock = HybridTimestamp(time.wall())
         var founding = Founding(
             ClusterID(bytes: keys.ring.clusterID),
             clock: clock

@@ -275,7 +275,7 @@ final class NodeShared: Sendable {
 
     // MARK: Being up to date
 
-    private let freshness = Mutex<[PartitionID: UInt64]>([:])
+    private let freshness = Mutex<[PartitionID: MonotonicTime]>([:])
     private let hasOthers = Atomic(true)
     private let otherNodes = Mutex<[NodeID]>([])
 
@@ -291,11 +291,11 @@ final class NodeShared: Sendable {
     /// Whether no other node has replicas of what is here. False until that is known.
     var isAlone: Bool { !hasOthers.load(ordering: .acquiring) }
 
-    func noteFresh(_ partition: PartitionID, at nanoseconds: UInt64) {
-        freshness.withLock { $0[partition] = max($0[partition] ?? 0, nanoseconds) }
+    func noteFresh(_ partition: PartitionID, at time: MonotonicTime) {
+        freshness.withLock { $0[partition] = max($0[partition] ?? .zero, time) }
     }
 
-    var fresh: [PartitionID: UInt64] { freshness.withLock { $0 } }
+    var fresh: [PartitionID: MonotonicTime] { freshness.withLock { $0 } }
 
     /// Where the rows are: known before the first replica is opened, and the same from then on.
     var spaces: RowSpaces {

@@ -9,7 +9,7 @@ extension RingLoop {
     func send(
         from own: ReplicaID,
         _ held: ClusterRing,
-        _ now: UInt64,
+        _ now: MonotonicTime,
         _ work: inout Work
     ) {
         let letters = work.mail.letters(from: own, held, work.census, now: now)
@@ -48,7 +48,7 @@ extension RingLoop {
 
     /// Has nodes that were removed destroy their rings, once no partition has them any more, and notes
     /// when they say that they did.
-    func askToLeave(_ removed: [NodeID], _ now: UInt64, _ work: inout Work) {
+    func askToLeave(_ removed: [NodeID], _ now: MonotonicTime, _ work: inout Work) {
         work.farewells.keep(removed)
         for gone in work.farewells.takeDone(now) {
             node.noteErased(gone) { [inbox] in inbox.put(.noted(gone, $0)) }
@@ -90,9 +90,9 @@ struct RingFarewells: Sendable {
     private enum State: Sendable {
         /// Some partition may need it.
         case needed
-        case asked(at: UInt64?, again: UInt64)
+        case asked(at: MonotonicTime?, again: UInt64)
         /// It said so, and that is to be noted then.
-        case done(noteAt: UInt64)
+        case done(noteAt: MonotonicTime)
         case beingNoted
     }
 
@@ -100,11 +100,11 @@ struct RingFarewells: Sendable {
     private static var pauseMax: UInt64 { 60_000_000_000 }
 
     private var states: [NodeID: State] = [:]
-    private var membersAskedAt: UInt64?
+    private var membersAskedAt: MonotonicTime?
     private var isAsking = false
 
-    /// When there is something to do, by the node's monotonic clock.
-    private(set) var due: UInt64?
+    /// When there is something to do.
+    private(set) var due: MonotonicTime?
 
     /// These are all of them.
     mutating func keep(_ removed: [NodeID]) {
@@ -114,10 +114,12 @@ struct RingFarewells: Sendable {
     }
 
     /// Whether somebody has to find out if they are still needed.
-    mutating func wantsMembers(_ now: UInt64) -> Bool {
+    mutating func wantsMembers(_ now: MonotonicTime) -> Bool {
         let isWanted = states.values.contains { if case .needed = $0 { true } else { false } }
         guard isWanted, !isAsking else { return false }
-        if let last = membersAskedAt, now < last + RingMail.repeatAfter { return false }
+        if let last = membersAskedAt, now < last.adding(nanoseconds: RingMail.repeatAfter) {
+            return false
+        }
         membersAskedAt = now
         isAsking = true
         return true
@@ -132,10 +134,10 @@ struct RingFarewells: Sendable {
     }
 
     mutating func finish(_ node: NodeID) {
-        if case .asked? = states[node] { states[node] = .done(noteAt: 0) }
+        if case .asked? = states[node] { states[node] = .done(noteAt: .zero) }
     }
 
-    mutating func takeDone(_ now: UInt64) -> [NodeID] {
+    mutating func takeDone(_ now: MonotonicTime) -> [NodeID] {
         let done = states.keys.sorted().filter { node in
             guard case .done(let time)? = states[node] else { return false }
             return time <= now
@@ -145,9 +147,9 @@ struct RingFarewells: Sendable {
     }
 
     /// It could not be noted.
-    mutating func takeBack(_ node: NodeID, _ now: UInt64) {
+    mutating func takeBack(_ node: NodeID, _ now: MonotonicTime) {
         if case .beingNoted? = states[node] {
-            states[node] = .done(noteAt: now + RingMail.repeatAfter)
+            states[node] = .done(noteAt: now.adding(nanoseconds: RingMail.repeatAfter))
         }
     }
 
@@ -155,7 +157,7 @@ struct RingFarewells: Sendable {
     mutating func letters(
         from own: ReplicaID,
         _ ring: ClusterRing,
-        now: UInt64
+        now: MonotonicTime
     ) -> [RingFarewell] {
         due = nil
         var letters: [RingFarewell] = []
@@ -163,10 +165,13 @@ struct RingFarewells: Sendable {
             switch states[node] {
             case .needed?:
                 if !isAsking {
-                    due = min(due ?? .max, (membersAskedAt ?? 0) + RingMail.repeatAfter)
+                    due = min(
+                        due ?? .distantFuture,
+                        (membersAskedAt ?? .zero).adding(nanoseconds: RingMail.repeatAfter)
+                    )
                 }
             case .asked(let last, var again)?:
-                if last == nil || now >= last! + again {
+                if last == nil || now >= last!.adding(nanoseconds: again) {
                     letters.append(
                         RingFarewell(
                             ring.clusterID,
@@ -177,11 +182,11 @@ struct RingFarewells: Sendable {
                     )
                     if last != nil { again = min(again * 2, Self.pauseMax) }
                     states[node] = .asked(at: now, again: again)
-                    due = min(due ?? .max, now + again)
+                    due = min(due ?? .distantFuture, now.adding(nanoseconds: again))
                 } else {
-                    due = min(due ?? .max, last! + again)
+                    due = min(due ?? .distantFuture, last!.adding(nanoseconds: again))
                 }
-            case .done(let time)?: due = min(due ?? .max, time)
+            case .done(let time)?: due = min(due ?? .distantFuture, time)
             case .beingNoted?, nil: break
             }
         }

@@ -107,8 +107,8 @@ package final class RingLoop<Store: KeyValueStore>: Sendable {
         var isRingSettled = false
         /// This node was removed and opens nothing any more.
         var isDestroyed = false
-        /// When to go on after a failure, by the node's monotonic clock.
-        var retryAt: UInt64?
+        /// When to go on after a failure.
+        var retryAt: MonotonicTime?
         /// The last step was followed by another at once.
         var goesOn = false
         var events: [Event] = []
@@ -143,7 +143,7 @@ package final class RingLoop<Store: KeyValueStore>: Sendable {
     /// Takes the next step and says what it did; nil when the host must answer first. What fails is
     /// due again later. One caller at a time.
     package func advance() throws -> Step? {
-        _ = hear(until: 0)
+        _ = hear(until: .zero)
         var work = self.work.withLock { $0 }
         defer { self.work.withLock { $0 = work } }
         work.goesOn = false
@@ -153,7 +153,7 @@ package final class RingLoop<Store: KeyValueStore>: Sendable {
             work.goesOn = step?.goesOn ?? false
             return step
         } catch {
-            work.retryAt = node.time.monotonic() + Self.retryAfter
+            work.retryAt = node.time.monotonic().adding(nanoseconds: Self.retryAfter)
             throw error
         }
     }
@@ -168,15 +168,15 @@ package final class RingLoop<Store: KeyValueStore>: Sendable {
 
     /// Waits until there is something new, or `nanoseconds` of the monotonic clock have come. False
     /// once it was closed.
-    package func hear(until nanoseconds: UInt64? = nil) -> Bool {
+    package func hear(until deadline: MonotonicTime? = nil) -> Bool {
         var events: [Event] = []
-        guard inbox.take(into: &events, until: nanoseconds) else { return false }
+        guard inbox.take(into: &events, until: deadline) else { return false }
         if !events.isEmpty { work.withLock { $0.events += events } }
         return true
     }
 
-    /// When to call `advance` although nothing was heard, by the node's monotonic clock.
-    package var due: UInt64? {
+    /// When to call `advance` although nothing was heard.
+    package var due: MonotonicTime? {
         work.withLock { work in
             guard work.retryAt == nil, !work.isAsking, !work.isDestroyed else {
                 return work.retryAt
@@ -294,7 +294,7 @@ package final class RingLoop<Store: KeyValueStore>: Sendable {
         case .beginEpoch(let number):
             let (now, random) = (node.time.wall(), ring.random)
             let next = try changeSettled(&work) { ring in
-                ring.beginning(above: number, milliseconds: now, random: random)
+                ring.beginning(above: number, milliseconds: now.milliseconds, random: random)
             }
             return .epochBegun(next.epochs.last?.epoch.number ?? 0)
         case .useEpoch(let epoch):

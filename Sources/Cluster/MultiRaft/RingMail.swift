@@ -12,7 +12,7 @@ package struct RingMail: Sendable {
         var awaitsAnswer = false
         /// The last letter: which report it brought, and when it went.
         var told = RingReport.Edition.none
-        var toldAt: UInt64 = 0
+        var toldAt = MonotonicTime.zero
     }
 
     /// In nanoseconds.
@@ -21,7 +21,7 @@ package struct RingMail: Sendable {
     private var contacts: [ReplicaID: Contact] = [:]
     /// When a letter is to go again, by the clock that `letters` is told; nil while everybody knows
     /// all.
-    package private(set) var due: UInt64?
+    package private(set) var due: MonotonicTime?
 
     package init() {}
 
@@ -39,7 +39,7 @@ package struct RingMail: Sendable {
         from own: ReplicaID,
         _ ring: ClusterRing,
         _ census: RingCensus,
-        now: UInt64
+        now: MonotonicTime
     ) -> [RingLetter] {
         guard let news = census.report(of: own) else { return [] }
         let others = census.members.members.filter { $0 != own }
@@ -53,7 +53,8 @@ package struct RingMail: Sendable {
             let isSettled =
                 report != nil && !lacksKeys && contact.confirmed == news.edition
             let isNews =
-                contact.told != news.edition || now >= contact.toldAt + Self.repeatAfter
+                contact.told != news.edition
+                || now >= contact.toldAt.adding(nanoseconds: Self.repeatAfter)
             if contact.awaitsAnswer || !isSettled && isNews {
                 letters.append(
                     RingLetter(
@@ -69,7 +70,12 @@ package struct RingMail: Sendable {
                 contact.told = news.edition
                 contact.toldAt = now
             }
-            if !isSettled { due = min(due ?? .max, contact.toldAt + Self.repeatAfter) }
+            if !isSettled {
+                due = min(
+                    due ?? .distantFuture,
+                    contact.toldAt.adding(nanoseconds: Self.repeatAfter)
+                )
+            }
             contacts[other] = contact
         }
         return letters

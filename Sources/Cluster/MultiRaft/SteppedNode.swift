@@ -41,17 +41,19 @@ package final class SteppedNode<Store: KeyValueStore> {
 
     // MARK: The host
 
-    /// When the host has something to do: nanoseconds of the node's monotonic clock, 0 for now.
-    package var due: UInt64 { node.host.inbox.isEmpty && node.catchUp.inbox.isEmpty ? host.due : 0 }
+    /// When the host has something to do; `.zero` for now.
+    package var due: MonotonicTime {
+        node.host.inbox.isEmpty && node.catchUp.inbox.isEmpty ? host.due : .zero
+    }
 
     /// One pass over everything that came in. Throws what would end the process.
     package func pass() throws {
         // Behind all that came since they were asked for: that may have made them useless.
         var reads: [LogRead] = []
-        _ = node.catchUp.inbox.take(into: &reads, until: 0)
+        _ = node.catchUp.inbox.take(into: &reads, until: .zero)
         for read in reads { node.host.inbox.put(.input(read.run())) }
         items.removeAll(keepingCapacity: true)
-        _ = node.host.inbox.take(into: &items, until: 0)
+        _ = node.host.inbox.take(into: &items, until: .zero)
         _ = try host.pass(items)
     }
 
@@ -61,15 +63,14 @@ package final class SteppedNode<Store: KeyValueStore> {
 
     // MARK: The other nodes
 
-    /// When the node's liveness has something to do: nanoseconds of its monotonic clock, 0 for now, `max`
-    /// for never.
-    package var livenessDue: UInt64 { node.liveness.inbox.isEmpty ? liveness.due : 0 }
+    /// When the node's liveness has something to do: `.zero` for now, `.distantFuture` for never.
+    package var livenessDue: MonotonicTime { node.liveness.inbox.isEmpty ? liveness.due : .zero }
 
     /// One pass over what other nodes said of themselves. It never waits for the host, nor the host for it.
     /// Throws what would end the process.
     package func passLiveness() throws {
         heard.removeAll(keepingCapacity: true)
-        _ = node.liveness.inbox.take(into: &heard, until: 0)
+        _ = node.liveness.inbox.take(into: &heard, until: .zero)
         try liveness.pass(heard)
     }
 
@@ -81,7 +82,7 @@ package final class SteppedNode<Store: KeyValueStore> {
     /// The next write to the log, unless there is none to do now. It is this node's only one under way.
     package func nextWrite() -> StorageWrite? {
         batches.removeAll(keepingCapacity: true)
-        _ = node.storage.inbox.take(into: &batches, until: 0)
+        _ = node.storage.inbox.take(into: &batches, until: .zero)
         storage.add(batches)
         return storage.next()
     }

@@ -1,6 +1,7 @@
 package import KeyValue
 package import MessageLog
 package import Partitions
+package import Primitives
 
 /// Everything that waited when the disk became free, as one write.
 package struct StorageWrite: Sendable {
@@ -43,18 +44,19 @@ package struct StorageOrder: Sendable {
     /// On disk, but the mark before it is not.
     private var held: StorageWrite?
     private let markPause: UInt64
-    private var markedAt: UInt64?
+    private var markedAt: MonotonicTime?
     /// What no mark says yet.
     private var unmarked: [MarkEntry] = []
 
-    /// - Parameter markPause: in nanoseconds, as all times here. A mark costs a sync of its own, and others
+    /// - Parameter markPause: in nanoseconds. A mark costs a sync of its own, and others
     ///   wait for the disk meanwhile.
     package init(markPause: UInt64 = 0) { self.markPause = markPause }
 
     /// When the mark is due, though nothing more may be written. Nil when it says everything, or is being
     /// written.
-    package var markDue: UInt64? {
-        isMarking || unmarked.isEmpty ? nil : markedAt.map { $0 + markPause } ?? 0
+    package var markDue: MonotonicTime? {
+        isMarking || unmarked.isEmpty
+            ? nil : markedAt.map { $0.adding(nanoseconds: markPause) } ?? .zero
     }
 
     package mutating func add(_ batches: [LogBatch]) { waiting += batches }
@@ -71,7 +73,7 @@ package struct StorageOrder: Sendable {
     }
 
     /// A write is on disk. Nil when the mark must be there first.
-    package mutating func wrote(_ write: StorageWrite, now: UInt64 = 0) -> Consequence? {
+    package mutating func wrote(_ write: StorageWrite, now: MonotonicTime = .zero) -> Consequence? {
         isWriting = false
         guard !isMarking else {
             held = write
@@ -81,19 +83,19 @@ package struct StorageOrder: Sendable {
     }
 
     /// The mark is on disk.
-    package mutating func marked(now: UInt64 = 0) -> Consequence? {
+    package mutating func marked(now: MonotonicTime = .zero) -> Consequence? {
         isMarking = false
         defer { held = nil }
         return held.map { consequence(of: $0, now) }
     }
 
-    private mutating func consequence(of write: StorageWrite, _ now: UInt64) -> Consequence {
+    private mutating func consequence(of write: StorageWrite, _ now: MonotonicTime) -> Consequence {
         unmarked += write.marks
         return Consequence(synced: write.last, marks: takeMarks(due: now))
     }
 
     /// What the mark is to say from now on, if it is due.
-    package mutating func takeMarks(due now: UInt64) -> [MarkEntry] {
+    package mutating func takeMarks(due now: MonotonicTime) -> [MarkEntry] {
         guard let due = markDue, due <= now else { return [] }
         markedAt = now
         isMarking = true

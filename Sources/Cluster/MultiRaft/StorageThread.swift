@@ -61,11 +61,11 @@ package final class StorageThread: Sendable {
             batches.removeAll(keepingCapacity: true)
             guard inbox.take(into: &batches, until: order.markDue) else {
                 // Whatever was promised until the end.
-                return mark(order.takeMarks(due: .max))
+                return mark(order.takeMarks(due: .distantFuture))
             }
             order.add(batches)
             guard let next = order.next() else {
-                mark(order.takeMarks(due: monotonicNanoseconds()))
+                mark(order.takeMarks(due: .now))
                 continue
             }
             do {
@@ -75,10 +75,10 @@ package final class StorageThread: Sendable {
                 return failed(error)
             }
             count(next)
-            var consequence = order.wrote(next, now: monotonicNanoseconds())
+            var consequence = order.wrote(next, now: .now)
             if order.awaitsMark {
                 guard marks.finish() else { return }
-                consequence = order.marked(now: monotonicNanoseconds())
+                consequence = order.marked(now: .now)
             }
             guard let consequence else { continue }
             synced(consequence.synced)

@@ -1,3 +1,4 @@
+import Primitives
 import Synchronization
 
 /// Calls back after a time, from one thread for all: a heap of deadlines and a wait for the first.
@@ -19,7 +20,7 @@ package final class Alarms: Sendable {
         afterMilliseconds: UInt64,
         _ body: @escaping @Sendable () -> Void
     ) -> @Sendable () -> Void {
-        let deadline = monotonicNanoseconds() + min(afterMilliseconds, 1 << 40) * 1_000_000
+        let deadline = MonotonicTime.now.adding(milliseconds: min(afterMilliseconds, 1 << 40))
         let (number, isFirst) = state.withLock { state in
             let number = state.nextNumber
             state.nextNumber += 1
@@ -53,7 +54,7 @@ package final class Alarms: Sendable {
 
     private func run() {
         while true {
-            let now = monotonicNanoseconds()
+            let now = MonotonicTime.now
             let step = state.withLock { $0.step(now: now) }
             switch step {
             case .stop: return
@@ -67,12 +68,12 @@ package final class Alarms: Sendable {
 /// Deadlines, the earliest first.
 struct AlarmHeap: Sendable {
     struct Alarm: Sendable {
-        var deadline: UInt64
+        var deadline: MonotonicTime
         var number: UInt64
     }
 
     enum Step {
-        case stop, ring([@Sendable () -> Void]), wait(until: UInt64?)
+        case stop, ring([@Sendable () -> Void]), wait(until: MonotonicTime?)
     }
 
     var heap: [Alarm] = []
@@ -80,7 +81,7 @@ struct AlarmHeap: Sendable {
     var nextNumber: UInt64 = 0
     var isStopped = false
 
-    mutating func step(now: UInt64) -> Step {
+    mutating func step(now: MonotonicTime) -> Step {
         if isStopped { return .stop }
         var due: [@Sendable () -> Void] = []
         while let first = heap.first, first.deadline <= now {
@@ -138,8 +139,8 @@ private final class Doorbell: @unchecked Sendable {
         condition.unlock()
     }
 
-    /// Returns when it rings, or at that time (nanoseconds); nil for only when it rings.
-    func wait(until deadline: UInt64?) {
+    /// Returns when it rings, or at that time; nil for only when it rings.
+    func wait(until deadline: MonotonicTime?) {
         condition.lock()
         while !hasRung, condition.wait(until: deadline) {}
         hasRung = false

@@ -1,26 +1,22 @@
 import Glibc
+package import Primitives
 
-/// Nanoseconds of the monotonic clock that goes on while the machine is suspended: what was promised by others ends
-/// meanwhile.
-package func monotonicNanoseconds() -> UInt64 {
-    var now = timespec()
-    clock_gettime(CLOCK_BOOTTIME, &now)
-    return UInt64(now.tv_sec) * 1_000_000_000 + UInt64(now.tv_nsec)
+extension WallTime {
+    /// The current time of the system clock.
+    package static var now: WallTime { WallTime(milliseconds: read(CLOCK_REALTIME) / 1_000_000) }
 }
 
-/// The same in milliseconds: what is allowed per second does not depend on the date.
-package func monotonicMilliseconds() -> UInt64 { monotonicNanoseconds() / 1_000_000 }
-
-/// Nanoseconds that the calling thread has worked.
-package func threadNanoseconds() -> UInt64 {
-    var now = timespec()
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now)
-    return UInt64(now.tv_sec) * 1_000_000_000 + UInt64(now.tv_nsec)
+extension MonotonicTime {
+    /// The current time. This clock keeps running while the machine is suspended, because leases
+    /// and timeouts on other nodes expire during that time.
+    package static var now: MonotonicTime { MonotonicTime(nanoseconds: read(CLOCK_BOOTTIME)) }
 }
 
-/// Milliseconds since 1970.
-package func wallMilliseconds() -> UInt64 {
+/// Returns the CPU time that the calling thread has used, in nanoseconds.
+package func threadNanoseconds() -> UInt64 { read(CLOCK_THREAD_CPUTIME_ID) }
+
+private func read(_ clock: clockid_t) -> UInt64 {
     var now = timespec()
-    clock_gettime(CLOCK_REALTIME, &now)
-    return UInt64(now.tv_sec) * 1_000 + UInt64(now.tv_nsec) / 1_000_000
+    clock_gettime(clock, &now)
+    return UInt64(now.tv_sec) * 1_000_000_000 + UInt64(now.tv_nsec)
 }

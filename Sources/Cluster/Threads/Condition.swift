@@ -1,4 +1,5 @@
 import Glibc
+package import Primitives
 
 /// A lock that one thread can sleep on until somebody signals, by the monotonic clock: nobody oversleeps because
 /// somebody sets the machine's time.
@@ -40,8 +41,8 @@ package final class Condition: @unchecked Sendable {
     /// Gives the lock up until it is signalled or the time has come, and has it again on return;
     /// it may also return for no reason. False once the time has come. One thread at a time.
     ///
-    /// - Parameter deadline: nanoseconds of the monotonic clock; nil for no end.
-    package func wait(until deadline: UInt64?) -> Bool {
+    /// - Parameter deadline: The time at which to stop waiting, or nil to wait indefinitely.
+    package func wait(until deadline: MonotonicTime?) -> Bool {
         isWaiting = true
         pthread_mutex_unlock(mutex)
         let hasTime = sleep(until: deadline)
@@ -50,7 +51,7 @@ package final class Condition: @unchecked Sendable {
         return hasTime
     }
 
-    private func sleep(until deadline: UInt64?) -> Bool {
+    private func sleep(until deadline: MonotonicTime?) -> Bool {
         if let deadline { return bell.wait(until: deadline) }
         bell.wait()
         return true

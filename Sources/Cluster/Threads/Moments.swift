@@ -1,8 +1,9 @@
 import Glibc
+package import Primitives
 
-/// `2026-11-21T10:15:02Z`
-package func utc(milliseconds: UInt64) -> String {
-    var seconds = time_t(milliseconds / 1_000)
+/// Formats a time as in RFC 3339, for example `2026-11-21T10:15:02Z`.
+package func utc(_ time: WallTime) -> String {
+    var seconds = time_t(time.milliseconds / 1_000)
     var parts = tm()
     gmtime_r(&seconds, &parts)
     func two(_ value: Int32) -> String { value < 10 ? "0\(value)" : String(value) }
@@ -12,8 +13,8 @@ package func utc(milliseconds: UInt64) -> String {
 
 /// Parses a UTC time, such as `2026-12-24T17:30:00Z`, `2026-12-24 17:30:00 UTC` or `2026-12-24 17:30`.
 ///
-/// - Returns: Milliseconds since the Unix epoch, or nil if `text` is not a valid time.
-package func milliseconds(utc text: String) -> UInt64? {
+/// - Returns: The time, or nil if `text` is not a valid time.
+package func parseUTC(_ text: String) -> WallTime? {
     let digits = text.dropLast(text.hasSuffix(" UTC") ? 4 : text.hasSuffix("Z") ? 1 : 0)
     let parts = digits.split(omittingEmptySubsequences: false) { "-T: ".contains($0) }
     let numbers = parts.compactMap { $0.allSatisfy(\.isWholeNumber) ? Int32($0) : nil }
@@ -32,5 +33,5 @@ package func milliseconds(utc text: String) -> UInt64? {
     guard seconds >= 0, isReal, moment.tm_hour == numbers[3], moment.tm_min == numbers[4] else {
         return nil
     }
-    return UInt64(seconds) * 1_000
+    return WallTime(milliseconds: UInt64(seconds) * 1_000)
 }

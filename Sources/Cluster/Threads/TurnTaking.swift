@@ -1,3 +1,4 @@
+package import Primitives
 import Synchronization
 
 /// Has people take turns on threads that they share: of each person one job is there at a time, and the next one stands
@@ -9,11 +10,11 @@ package final class TurnTaking: Sendable {
     package struct Meter: Sendable {
         /// Nanoseconds that the calling thread has worked.
         var worked: @Sendable () -> UInt64
-        var spent: @Sendable (_ person: String, _ nanoseconds: UInt64) -> Void
+        var spent: @Sendable (_ person: ByteString, _ nanoseconds: UInt64) -> Void
 
         package init(
             worked: @escaping @Sendable () -> UInt64,
-            spent: @escaping @Sendable (_ person: String, _ nanoseconds: UInt64) -> Void
+            spent: @escaping @Sendable (_ person: ByteString, _ nanoseconds: UInt64) -> Void
         ) {
             self.worked = worked
             self.spent = spent
@@ -24,7 +25,7 @@ package final class TurnTaking: Sendable {
     private let executeAll: @Sendable ([Job]) -> Void
     private let meter: Meter?
     /// Jobs that wait; a person is there as long as one runs, or is about to.
-    private let waiting = Mutex<[String: [Job]]>([:])
+    private let waiting = Mutex<[ByteString: [Job]]>([:])
 
     package init(
         on execute: @escaping @Sendable (@escaping Job) -> Void,
@@ -36,19 +37,19 @@ package final class TurnTaking: Sendable {
         self.meter = meter
     }
 
-    package func submit(for person: String, _ job: @escaping Job) {
+    package func submit(for person: ByteString, _ job: @escaping Job) {
         let isFirst = waiting.withLock { Self.enter(job, for: person, &$0) }
         if isFirst { begin(job, for: person) }
     }
 
     /// The same for who is on one of those threads already: done here, unless the person's turn is under way.
-    package func run(for person: String, _ job: @escaping Job) {
+    package func run(for person: ByteString, _ job: @escaping Job) {
         let isFirst = waiting.withLock { Self.enter(job, for: person, &$0) }
         if isFirst { turn(job, for: person)() }
     }
 
     /// Jobs of many people, handed over together.
-    package func submit(all jobs: [(person: String, job: Job)]) {
+    package func submit(all jobs: [(person: ByteString, job: Job)]) {
         let first = waiting.withLock { waiting in
             jobs.filter { Self.enter($0.job, for: $0.person, &waiting) }
         }
@@ -58,8 +59,8 @@ package final class TurnTaking: Sendable {
     /// False where the person's turn is under way: the job comes after it.
     private static func enter(
         _ job: @escaping Job,
-        for person: String,
-        _ waiting: inout [String: [Job]]
+        for person: ByteString,
+        _ waiting: inout [ByteString: [Job]]
     ) -> Bool {
         guard waiting[person] == nil else {
             waiting[person]!.append(job)
@@ -69,11 +70,11 @@ package final class TurnTaking: Sendable {
         return true
     }
 
-    private func begin(_ job: @escaping Job, for person: String) {
+    private func begin(_ job: @escaping Job, for person: ByteString) {
         execute(turn(job, for: person))
     }
 
-    private func turn(_ job: @escaping Job, for person: String) -> Job {
+    private func turn(_ job: @escaping Job, for person: ByteString) -> Job {
         { [self] in
             let start = meter?.worked() ?? 0
             job()

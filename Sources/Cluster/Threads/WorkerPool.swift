@@ -1,5 +1,6 @@
 import CSemaphore
 import Glibc
+package import Primitives
 import Synchronization
 
 /// A few threads of our own for work that blocks: store reads, password hashes. Jobs run in the
@@ -158,7 +159,9 @@ package final class Semaphore: @unchecked Sendable {
 
     /// Waits until then at most, in nanoseconds of the monotonic clock; it may also return for no reason. False
     /// once the time has come.
-    package func wait(until deadline: UInt64) -> Bool { semaphore_wait_until(raw, deadline) != 0 }
+    package func wait(until deadline: MonotonicTime) -> Bool {
+        semaphore_wait_until(raw, deadline.nanoseconds) != 0
+    }
 }
 
 /// Processors that the machine has.

@@ -1,4 +1,5 @@
 import MatrixModel
+package import Primitives
 
 /// One thing that a line says. Whatever it is made of, it is short and has nothing in it that steers a terminal or
 /// breaks a line.
@@ -39,15 +40,14 @@ package struct AuditLine: Hashable, Sendable {
     /// So a line stays within the 65,535 bytes that a bundle takes of one.
     package static let detailsMax = 24
 
-    /// Milliseconds since 1970.
-    package var time: UInt64
+    package var time: WallTime
     package var action: String
     package var outcome: String
     package var details: [AuditDetail]
     package var sealed: [SealedPart]
 
     package init(
-        time: UInt64,
+        time: WallTime,
         action: String,
         outcome: String,
         details: [AuditDetail] = [],
@@ -64,7 +64,7 @@ package struct AuditLine: Hashable, Sendable {
         var writer = JSONWriter(reserving: 512)
         writer.object { line in
             line.member("version", Self.version)
-            line.member("time", Int64(clamping: time))
+            line.member("time", Int64(clamping: time.milliseconds))
             line.members([AuditDetail("action", action), AuditDetail("outcome", outcome)])
             line.key("details")
             line.object { $0.members(details.prefix(Self.detailsMax)) }
@@ -87,7 +87,12 @@ package struct AuditLine: Hashable, Sendable {
             let action = root["action"]?.string, let outcome = root["outcome"]?.string,
             let details = root["details"], let sealed = root["encrypted"]
         else { return nil }
-        self.init(time: time, action: action, outcome: outcome, details: details.details)
+        self.init(
+            time: WallTime(milliseconds: time),
+            action: action,
+            outcome: outcome,
+            details: details.details
+        )
         for member in sealed.members {
             guard let kind = SealedPart.Kind(rawValue: member.key),
                 let bytes = member.value.stringBytes.flatMap({ Base64.decode($0) })
@@ -100,8 +105,8 @@ package struct AuditLine: Hashable, Sendable {
 extension JSONWriter {
     /// Of several with one name, the first.
     mutating func members(_ details: some Sequence<AuditDetail>) {
-        var names: Set<String> = []
-        for detail in details where names.insert(detail.name).inserted {
+        var names: Set<ByteString> = []
+        for detail in details where names.insert(ByteString(detail.name)).inserted {
             key(detail.name)
             string(detail.value)
         }

@@ -1,25 +1,26 @@
+package import MatrixModel
 package import Primitives
 
 /// What folding an entry changed, for whoever waits on this node (a hint, never the truth).
 package enum Change: Sendable, Hashable {
-    case room(roomID: String, position: StreamPosition)
+    case room(roomID: RoomID, position: StreamPosition)
     /// An event of the room was emptied by another one. Nothing else changes what is in a timeline.
-    case redaction(roomID: String, index: LogIndex)
-    case receipts(roomID: String, index: LogIndex)
+    case redaction(roomID: RoomID, index: LogIndex)
+    case receipts(roomID: RoomID, index: LogIndex)
     /// Members have other devices, or other keys.
-    case deviceLists(roomID: String, index: LogIndex)
-    case membership(userID: String, roomID: String, membership: String)
-    case user(userID: String, AccountPart)
+    case deviceLists(roomID: RoomID, index: LogIndex)
+    case membership(userID: UserID, roomID: RoomID, membership: String)
+    case user(userID: UserID, AccountPart)
     /// So many messages to devices had to make room for others.
     case messagesDropped(Int)
     /// Tokens that these devices had are void: they logged out, or in anew.
-    case tokensVoided(userID: String, deviceIDs: [String])
-    case role(userID: String, given: Role)
+    case tokensVoided(userID: UserID, deviceIDs: [DeviceID])
+    case role(userID: UserID, given: Role)
     /// An account was made with `--admin`.
-    case founder(userID: String)
-    case deactivated(userID: String)
+    case founder(userID: UserID)
+    case deactivated(userID: UserID)
     /// It is locked for another reason than before, or open again.
-    case locked(userID: String)
+    case locked(userID: UserID)
     case outbox(target: PartitionID, sequence: UInt64, message: [UInt8])
     /// From where some may come, for good or on trial.
     indirect case list(AccessList)

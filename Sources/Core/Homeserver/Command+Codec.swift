@@ -49,7 +49,18 @@ extension Command {
     }
 }
 
+extension ByteWriter {
+    /// Writes an identifier, or the empty string for nil.
+    mutating func stringOrEmpty(_ id: (some MatrixIdentifier)?) { string(id?.raw ?? "") }
+}
+
 extension ByteReader {
+    /// Reads an identifier, and returns nil for the empty string.
+    mutating func stringOrNil<ID: MatrixIdentifier>() throws(DecodeError) -> ID? {
+        let text: String = try string()
+        return text.isEmpty ? nil : ID(trusted: text)
+    }
+
     mutating func roomVersion() throws(DecodeError) -> RoomVersion {
         let name = try string()
         guard let version = RoomVersion(rawValue: name) else {

@@ -1,3 +1,6 @@
+import MatrixModel
+package import Primitives
+
 extension Command.Action {
     /// The name of the command's type, such as `SendToDevice`.
     package var typeName: String {
@@ -9,49 +12,49 @@ extension Command.Action {
     }
 
     /// The account that issued the command, or nil if the command does not identify one.
-    package var account: String? {
+    package var account: ByteString? {
         switch self {
         case .audited(let command): command.draft.act.actor ?? command.action.account
-        case .createRoom(let command): command.creator.userID
-        case .sendEvent(let command): command.sender
-        case .sendToDevice(let command): command.sender
-        case .claimKeys(let command): command.claimant
-        case .reserveAlias(let command): command.creator
-        case .spendLoginToken(let command): command.device?.userID
-        case .spendCode(let command): command.device.userID
-        case .approveDeskCode(let command): command.approval.userID
-        case .openDeskLogin(let command): command.approval.userID
-        case .confirmed(let command): command.userID
-        case .publishRoom(let command): command.userID
-        case .reportContent(let command): command.userID
-        case .createAccount(let command): command.userID
-        case .changePassword(let command): command.userID
-        case .revokeCredentials(let command): command.userID
-        case .deactivateAccount(let command): command.userID
-        case .setProfile(let command): command.userID
-        case .issueLoginToken(let command): command.userID
-        case .addDevice(let command): command.userID
-        case .renameDevice(let command): command.userID
-        case .removeDevices(let command): command.userID
-        case .takeUpRenewal(let command): command.userID
-        case .setAccountData(let command): command.userID
-        case .storeFilter(let command): command.userID
-        case .forgetRoom(let command): command.userID
-        case .issueOpenIDToken(let command): command.userID
-        case .changeFactors(let command): command.userID
-        case .createForeignAccount(let command): command.userID
-        case .endPageSessions(let command): command.userID
-        case .uploadKeys(let command): command.userID
-        case .takeToDevice(let command): command.userID
-        case .setCrossSigningKeys(let command): command.userID
-        case .addSignatures(let command): command.userID
-        case .setKeyBackup(let command): command.userID
-        case .backUpKeys(let command): command.userID
-        case .setDehydratedDevice(let command): command.userID
-        case .awaitMedia(let command): command.userID
-        case .storeMedia(let command): command.userID
-        case .setPusher(let command): command.userID
-        case .closeDeskLogin(let command): command.userID
+        case .createRoom(let command): ByteString(command.creator.userID)
+        case .sendEvent(let command): ByteString(command.sender)
+        case .sendToDevice(let command): ByteString(command.sender)
+        case .claimKeys(let command): command.claimant.map { ByteString($0) }
+        case .reserveAlias(let command): ByteString(command.creator)
+        case .spendLoginToken(let command): command.device.map { ByteString($0.userID) }
+        case .spendCode(let command): ByteString(command.device.userID)
+        case .approveDeskCode(let command): ByteString(command.approval.userID)
+        case .openDeskLogin(let command): ByteString(command.approval.userID)
+        case .confirmed(let command): ByteString(command.userID)
+        case .publishRoom(let command): ByteString(command.userID)
+        case .reportContent(let command): ByteString(command.userID)
+        case .createAccount(let command): ByteString(command.userID)
+        case .changePassword(let command): ByteString(command.userID)
+        case .revokeCredentials(let command): ByteString(command.userID)
+        case .deactivateAccount(let command): ByteString(command.userID)
+        case .setProfile(let command): ByteString(command.userID)
+        case .issueLoginToken(let command): ByteString(command.userID)
+        case .addDevice(let command): ByteString(command.userID)
+        case .renameDevice(let command): ByteString(command.userID)
+        case .removeDevices(let command): ByteString(command.userID)
+        case .takeUpRenewal(let command): ByteString(command.userID)
+        case .setAccountData(let command): ByteString(command.userID)
+        case .storeFilter(let command): ByteString(command.userID)
+        case .forgetRoom(let command): ByteString(command.userID)
+        case .issueOpenIDToken(let command): ByteString(command.userID)
+        case .changeFactors(let command): ByteString(command.userID)
+        case .createForeignAccount(let command): ByteString(command.userID)
+        case .endPageSessions(let command): ByteString(command.userID)
+        case .uploadKeys(let command): ByteString(command.userID)
+        case .takeToDevice(let command): ByteString(command.userID)
+        case .setCrossSigningKeys(let command): ByteString(command.userID)
+        case .addSignatures(let command): ByteString(command.userID)
+        case .setKeyBackup(let command): ByteString(command.userID)
+        case .backUpKeys(let command): ByteString(command.userID)
+        case .setDehydratedDevice(let command): ByteString(command.userID)
+        case .awaitMedia(let command): ByteString(command.userID)
+        case .storeMedia(let command): ByteString(command.userID)
+        case .setPusher(let command): ByteString(command.userID)
+        case .closeDeskLogin(let command): ByteString(command.userID)
         case .closeReport, .lockAccount, .setRole, .advanceErasure, .setForeignAccount,
             .removeMedia, .quarantineMedia, .notePushed, .removeAlias, .moveAlias, .createKeys,
             .destroyKeys, .restateKeys, .noteActs, .signCheckpoint, .beginMonth, .setAuditMemo,

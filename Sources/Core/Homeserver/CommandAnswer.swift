@@ -1,13 +1,14 @@
+package import MatrixModel
 package import Primitives
 
 /// What a command that changed something is answered. Kept with its command ID, so that a retry
 /// gets the same.
 package enum CommandAnswer: Hashable, Sendable {
     case done
-    case event(String)
-    case room(String)
+    case event(EventID)
+    case room(RoomID)
     /// A device that logged in.
-    case device(String)
+    case device(DeviceID)
     case text(String)
 
     package var encoded: [UInt8] {

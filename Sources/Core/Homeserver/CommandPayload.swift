@@ -16,11 +16,11 @@ package protocol CommandPayload: Versioned {
 
     /// What it reads of rows that have no overlay: commands that share a scope go one after
     /// another. Without a default, since a forgotten scope lets two decisions cross.
-    var scopes: [String] { get }
+    var scopes: [ByteString] { get }
 
     /// Scopes whose rows it changes without having read them: it waits for nobody, and whoever reads them waits
     /// for it.
-    var scopesChanged: [String] { get }
+    var scopesChanged: [ByteString] { get }
 
     /// Gives space or access back, so it passes when the disk is low, not critical.
     var relieves: Bool { get }
@@ -45,7 +45,7 @@ package protocol CommandPayload: Versioned {
 extension CommandPayload {
     package static var isRemembered: Bool { true }
     package static var isUrgent: Bool { false }
-    package var scopesChanged: [String] { [] }
+    package var scopesChanged: [ByteString] { [] }
     package var relieves: Bool { false }
     package var largestContent: Int { 0 }
     package var bytesRecorded: Int { largestContent + Command.bytesAround }

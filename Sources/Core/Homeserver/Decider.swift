@@ -24,7 +24,7 @@ package struct Decider: Sendable {
     /// Rooms in memory, advanced by what was appended.
     var rooms: [RoomID: RoomHead] = [:]
     /// Users and aliases that an entry under way changes.
-    var busy: [String: LogIndex] = [:]
+    var busy: [ByteString: LogIndex] = [:]
     /// Answers of commands under way.
     var answers: [CommandID: (answer: CommandAnswer, index: LogIndex)] = [:]
     /// Events under way, for redactions that follow at once.
@@ -99,7 +99,7 @@ package struct Decider: Sendable {
                 .commandAnswered(
                     CommandAnswered(
                         command: command.id,
-                        expiresAt: context.recordMilliseconds + command.answerLifetime,
+                        expiresAt: context.recordTime.adding(milliseconds: command.answerLifetime),
                         answer: answer.encoded
                     )
                 )
@@ -109,7 +109,7 @@ package struct Decider: Sendable {
         for scope in scopes + payload.scopesChanged {
             busy[scope] = context.nextIndex
             // A user's scope is their ID.
-            recipients.forget(scope)
+            recipients.forget(UserID(trusted: scope.raw))
         }
         return .append(facts, answer)
     }
@@ -122,7 +122,7 @@ package struct Decider: Sendable {
             return .repeated(known.answer, after: known.index)
         }
         guard let stored = try rows[rows.keys.commandResult(command.id)],
-            stored.expiresAt >= context.recordMilliseconds
+            stored.expiresAt >= context.recordTime
         else { return nil }
         return .repeated(try CommandAnswer(stored.answer), after: .zero)
     }

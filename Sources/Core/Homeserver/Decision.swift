@@ -17,22 +17,21 @@ package enum Decision: Sendable {
 
 /// Everything a decision needs from outside.
 package struct DecisionContext: Sendable {
-    /// Milliseconds since 1970.
-    package var wallMilliseconds: UInt64
+    package var now: WallTime
     /// The same on the scale of records' clocks, which never go back: what a fold will compare.
-    package var recordMilliseconds: UInt64
+    package var recordTime: WallTime
     /// Index the entry will get if one is appended.
     package var nextIndex: LogIndex
     /// Rows up to here can be read.
     package var visible: LogIndex
     package init(
-        wallMilliseconds: UInt64,
-        recordMilliseconds: UInt64,
+        now: WallTime,
+        recordTime: WallTime,
         nextIndex: LogIndex,
         visible: LogIndex
     ) {
-        self.wallMilliseconds = wallMilliseconds
-        self.recordMilliseconds = recordMilliseconds
+        self.now = now
+        self.recordTime = recordTime
         self.nextIndex = nextIndex
         self.visible = visible
     }

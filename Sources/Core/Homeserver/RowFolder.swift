@@ -28,7 +28,7 @@ package struct RowFolder: Sendable {
     var answered: [CommandID] = []
 
     /// Threads whose receipts are not in the store yet, by what their reader's keys begin with.
-    var threadsAhead: [RowPrefix<ReceiptRow>: Set<String>] = [:]
+    var threadsAhead: [RowPrefix<ReceiptRow>: Set<ByteString>] = [:]
     /// For how many threads readers have receipts, as far as that was counted.
     var threadCounts: [RowPrefix<ReceiptRow>: Int] = [:]
 

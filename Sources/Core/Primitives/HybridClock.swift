@@ -8,6 +8,11 @@ package struct HybridTimestamp: Hashable, Comparable, Sendable {
     }
     package static let zero = HybridTimestamp(0)
     package var milliseconds: UInt64 { raw >> 16 }
+    package init(_ time: WallTime, counter: UInt16 = 0) {
+        self.init(milliseconds: time.milliseconds, counter: counter)
+    }
+    /// The physical part of the timestamp.
+    package var wallTime: WallTime { WallTime(milliseconds: milliseconds) }
     package static func < (a: HybridTimestamp, b: HybridTimestamp) -> Bool { a.raw < b.raw }
 }
 
@@ -17,9 +22,9 @@ package struct HybridClock: Sendable {
 
     package init(last: HybridTimestamp = .zero) { self.last = last }
 
-    /// A timestamp above everything handed out or observed, and not below `wallMilliseconds`.
-    package mutating func next(wallMilliseconds: UInt64) -> HybridTimestamp {
-        let wall = HybridTimestamp(milliseconds: wallMilliseconds)
+    /// A timestamp above everything handed out or observed, and not below `now`.
+    package mutating func next(now: WallTime) -> HybridTimestamp {
+        let wall = HybridTimestamp(now)
         last = wall > last ? wall : HybridTimestamp(last.raw + 1)
         return last
     }
@@ -38,7 +43,7 @@ package struct HybridClock: Sendable {
     ///
     /// What this clock has reached is no news, nor is its next millisecond: where every node's time
     /// was set back, their clocks go on by counting until time has caught up.
-    package func admits(_ other: HybridTimestamp, wallMilliseconds: UInt64) -> Bool {
-        other.milliseconds <= max(wallMilliseconds + Self.aheadMax, last.milliseconds + 1)
+    package func admits(_ other: HybridTimestamp, now: WallTime) -> Bool {
+        other.milliseconds <= max(now.milliseconds + Self.aheadMax, last.milliseconds + 1)
     }
 }

@@ -1,13 +1,14 @@
 package import MatrixModel
+package import Primitives
 
 /// What a sync tells one device, whatever rooms its user is in.
 package struct DeviceSection: Sendable {
     package struct Message: Hashable, Sendable {
-        package var sender: String
-        package var type: String
+        package var sender: UserID
+        package var type: ByteString
         /// A JSON object.
         package var content: [UInt8]
-        package init(sender: String, type: String, content: [UInt8]) {
+        package init(sender: UserID, type: ByteString, content: [UInt8]) {
             self.sender = sender
             self.type = type
             self.content = content
@@ -16,12 +17,12 @@ package struct DeviceSection: Sendable {
 
     package var messages: [Message] = []
     /// Users whose devices are others than before, or whom there is a reason to encrypt for now.
-    package var changed: [String] = []
+    package var changed: [UserID] = []
     /// Users who share no room with this one any more.
-    package var left: [String] = []
+    package var left: [UserID] = []
     /// One-time keys that are left, by algorithm.
-    package var oneTimeKeys: [String: UInt64] = [:]
-    package var unusedFallbacks: [String] = []
+    package var oneTimeKeys: [ByteString: UInt64] = [:]
+    package var unusedFallbacks: [ByteString] = []
 
     package init() {}
 
@@ -95,5 +96,5 @@ package struct DeviceSection: Sendable {
         }
     }
 
-    private static let usual = "signed_curve25519"
+    private static let usual: ByteString = "signed_curve25519"
 }

@@ -1,10 +1,11 @@
 package import MatrixModel
+package import Primitives
 
 /// What belongs to an event only in one answer: `unsigned`, and `room_id` outside syncs.
 package struct EventExtras: Sendable {
     /// The event with everything it is served with.
     package var event: RenderedEvent
-    package var transactionID: String?
+    package var transactionID: ByteString?
     /// The reader's membership when the event was sent.
     package var membership: String?
     /// For state events: what the key held before.
@@ -18,7 +19,7 @@ package struct EventExtras: Sendable {
 
     package init(
         _ event: RenderedEvent,
-        transactionID: String? = nil,
+        transactionID: ByteString? = nil,
         membership: String? = nil,
         replaced: RenderedEvent? = nil,
         redactedBecause: RenderedEvent? = nil
@@ -35,13 +36,16 @@ package struct EventExtras: Sendable {
 
     /// - Parameters:
     ///   - roomID: nil inside a sync, where the room is known from the place.
-    ///   - now: milliseconds since 1970, for `age`.
-    package func write(into writer: inout JSONWriter, roomID: String?, now: UInt64) {
+    ///   - now: the current time, for `age`.
+    package func write(into writer: inout JSONWriter, roomID: RoomID?, now: WallTime) {
         writer.beginObject()
         writeMembers(into: &writer, roomID: roomID)
         writer.key("unsigned")
         writer.beginObject()
-        writer.member("age", Int64(clamping: now) - Int64(clamping: event.timestamp))
+        writer.member(
+            "age",
+            Int64(clamping: now.milliseconds) - Int64(clamping: event.timestamp.milliseconds)
+        )
         if event.isErased { writer.member("io.warbler.erased", true) }
         if let relations {
             writer.key("m.relations")
@@ -65,14 +69,14 @@ package struct EventExtras: Sendable {
 }
 
 extension EventExtras {
-    private func writeMembers(into writer: inout JSONWriter, roomID: String?) {
+    private func writeMembers(into writer: inout JSONWriter, roomID: RoomID?) {
         writer.raw(event.members)
         if !envelope.isEmpty { writer.raw(envelope) }
         if let roomID { writer.member("room_id", roomID) }
     }
 
     /// The short form for room states: `unsigned` only where it says something of the state.
-    package func writeState(into writer: inout JSONWriter, roomID: String?, now: UInt64) {
+    package func writeState(into writer: inout JSONWriter, roomID: RoomID?, now: WallTime) {
         guard replaced == nil, redactedBecause == nil, !event.isErased else {
             write(into: &writer, roomID: roomID, now: now)
             return

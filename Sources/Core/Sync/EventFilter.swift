@@ -1,4 +1,5 @@
 package import MatrixModel
+package import Primitives
 
 /// Which events somebody asked for (Client-Server API, `EventFilter` and `RoomEventFilter`).
 package struct EventFilter: Hashable, Sendable {
@@ -6,10 +7,10 @@ package struct EventFilter: Hashable, Sendable {
     package var limit: Int?
     package var types: TypeList?
     package var notTypes = TypeList([])
-    package var senders: Set<String>?
-    package var notSenders: Set<String> = []
-    package var rooms: Set<String>?
-    package var notRooms: Set<String> = []
+    package var senders: Set<UserID>?
+    package var notSenders: Set<UserID> = []
+    package var rooms: Set<RoomID>?
+    package var notRooms: Set<RoomID> = []
     /// Only events whose content has (true) or lacks (false) a `url`.
     package var containsURL: Bool?
     package var lazyLoadMembers = false
@@ -37,23 +38,23 @@ package struct EventFilter: Hashable, Sendable {
         1 + (notTypes.patternCount + (types?.patternCount ?? 0)) / 8
     }
 
-    package func permits(room: String) -> Bool {
+    package func permits(room: RoomID) -> Bool {
         if notRooms.contains(room) { return false }
         return rooms?.contains(room) ?? true
     }
 
-    package func permits(type: String) -> Bool {
+    package func permits(type: ByteString) -> Bool {
         if notTypes.contains(type) { return false }
         return types?.contains(type) ?? true
     }
 
-    package func permits(sender: String) -> Bool {
+    package func permits(sender: UserID) -> Bool {
         if notSenders.contains(sender) { return false }
         return senders?.contains(sender) ?? true
     }
 
     /// `containsURL` aside: it needs the content.
-    package func permits(type: String, sender: String) -> Bool {
+    package func permits(type: ByteString, sender: UserID) -> Bool {
         isOpen || permits(type: type) && permits(sender: sender)
     }
 }
@@ -75,10 +76,10 @@ extension EventFilter {
         }
         types = try view.typeList("types")
         notTypes = try view.typeList("not_types") ?? TypeList([])
-        senders = try view.wishes("senders").map(Set.init)
-        notSenders = Set(try view.wishes("not_senders") ?? [])
-        rooms = try view.wishes("rooms").map(Set.init)
-        notRooms = Set(try view.wishes("not_rooms") ?? [])
+        senders = try view.ids("senders")
+        notSenders = try view.ids("not_senders") ?? []
+        rooms = try view.ids("rooms")
+        notRooms = try view.ids("not_rooms") ?? []
         containsURL = try view.flag("contains_url")
         lazyLoadMembers = try view.flag("lazy_load_members") ?? false
         includeRedundantMembers = try view.flag("include_redundant_members") ?? false
@@ -95,18 +96,17 @@ extension EventFilter {
 extension EventFilter {
     /// Refuses what names no user or room. Filters that were stored before this was asked stay good.
     package func checkIDs() throws(MatrixError) {
-        try MatrixError.checkIDs(senders, notSenders) { UserID($0) != nil }
-        try MatrixError.checkIDs(rooms, notRooms) { RoomID($0) != nil }
+        try MatrixError.checkIDs(senders, notSenders)
+        try MatrixError.checkIDs(rooms, notRooms)
     }
 }
 
 extension MatrixError {
-    static func checkIDs(
-        _ wanted: Set<String>?,
-        _ unwanted: Set<String>,
-        _ isValid: (String) -> Bool
+    static func checkIDs<ID: MatrixIdentifier>(
+        _ wanted: Set<ID>?,
+        _ unwanted: Set<ID>
     ) throws(MatrixError) {
-        guard (wanted ?? []).allSatisfy(isValid), unwanted.allSatisfy(isValid) else {
+        guard unwanted.union(wanted ?? []).allSatisfy({ ID($0.raw) != nil }) else {
             throw .invalidParam("The filter contains an invalid user ID or room ID")
         }
     }
@@ -120,6 +120,11 @@ extension JSONView {
             texts.allSatisfy({ $0.utf8.count <= EventFilter.textBytesMax })
         else { throw .badJSON("\(name) has too many entries or an entry that is too long") }
         return texts
+    }
+
+    /// Parses a list of identifiers without validating them. A malformed one matches nothing.
+    func ids<ID: MatrixIdentifier>(_ name: StaticString) throws(MatrixError) -> Set<ID>? {
+        try wishes(name).map { Set($0.map(ID.init(trusted:))) }
     }
 
     fileprivate func typeList(_ name: StaticString) throws(MatrixError) -> TypeList? {

@@ -1,4 +1,5 @@
-import MatrixModel
+package import MatrixModel
+import Primitives
 
 /// What an event is told with of others that relate to it (`m.relations`): reactions are not among it, clients
 /// count those.
@@ -18,12 +19,11 @@ package final class EventRelations: Sendable {
 
     /// The latest edit.
     private let replacement: EventExtras?
-    /// Event IDs.
-    private let references: [String]
+    private let references: [EventID]
     package let thread: ThreadPart?
 
     /// Nil where there is nothing to tell.
-    package init?(replacement: EventExtras?, references: [String], thread: ThreadPart?) {
+    package init?(replacement: EventExtras?, references: [EventID], thread: ThreadPart?) {
         guard replacement != nil || !references.isEmpty || thread != nil else { return nil }
         self.replacement = replacement
         self.references = references
@@ -37,7 +37,7 @@ package final class EventRelations: Sendable {
         return references.reduce(events) { $0 + $1.utf8.count }
     }
 
-    func write(into writer: inout JSONWriter, roomID: String?, now: UInt64) {
+    func write(into writer: inout JSONWriter, roomID: RoomID?, now: WallTime) {
         writer.beginObject()
         if !references.isEmpty {
             writer.key("m.reference")

@@ -1,22 +1,22 @@
-import MatrixModel
+package import MatrixModel
+package import Primitives
 
 /// One receipt as a sync tells it.
 package struct ReceiptText: Hashable, Sendable {
-    package var eventID: String
+    package var eventID: EventID
     /// `m.read` or `m.read.private`.
-    package var type: String
-    package var userID: String
+    package var type: ByteString
+    package var userID: UserID
     /// Empty for unthreaded.
-    package var thread: String
-    /// Milliseconds since 1970.
-    package var timestamp: UInt64
+    package var thread: ByteString
+    package var timestamp: WallTime
 
     package init(
-        eventID: String,
-        type: String,
-        userID: String,
-        thread: String,
-        timestamp: UInt64
+        eventID: EventID,
+        type: ByteString,
+        userID: UserID,
+        thread: ByteString,
+        timestamp: WallTime
     ) {
         self.eventID = eventID
         self.type = type
@@ -68,7 +68,7 @@ package func receiptEvents(_ receipts: [ReceiptText]) -> [[UInt8]] {
             writer.key(receipt.userID)
             writer.beginObject()
             if !receipt.thread.isEmpty { writer.member("thread_id", receipt.thread) }
-            writer.member("ts", Int64(clamping: receipt.timestamp))
+            writer.member("ts", Int64(clamping: receipt.timestamp.milliseconds))
             writer.endObject()
             last = receipt
         }
@@ -84,7 +84,7 @@ package func receiptEvents(_ receipts: [ReceiptText]) -> [[UInt8]] {
 }
 
 /// `m.typing` with everybody who is typing now.
-package func typingEvent(_ users: [String]) -> [UInt8] {
+package func typingEvent(_ users: [UserID]) -> [UInt8] {
     var writer = JSONWriter(reserving: 64 + users.count * 32)
     writer.beginObject()
     writer.key("content")

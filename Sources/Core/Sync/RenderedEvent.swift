@@ -1,25 +1,25 @@
-import MatrixModel
+package import MatrixModel
+package import Primitives
 
 /// One event as clients see it, apart from `room_id` and `unsigned`: opened and written once,
 /// spliced into many answers. Immutable; holds opened content, so it lives in bounded caches only.
 package final class RenderedEvent: Sendable {
     /// `StreamPosition.raw` in the room's partition.
     package let position: UInt64
-    package let eventID: String
-    package let type: String
-    package let stateKey: String?
-    package let sender: String
-    /// Milliseconds since 1970.
-    package let timestamp: UInt64
-    package let redacts: String?
-    package let redactedBy: String?
+    package let eventID: EventID
+    package let type: ByteString
+    package let stateKey: ByteString?
+    package let sender: UserID
+    package let timestamp: WallTime
+    package let redacts: EventID?
+    package let redactedBy: EventID?
     /// Of the thread that it is in, if not by its own word then by that of what it relates to.
-    package let threadRoot: String?
+    package let threadRoot: EventID?
     /// It says itself which thread it is in.
     package let namesThread: Bool
     /// Who sent it by which transaction: told to that device only.
-    package let device: String?
-    package let transactionID: String?
+    package let device: DeviceID?
+    package let transactionID: ByteString?
     /// The key it was sealed under is gone, or it is damaged: the content is what redaction would leave.
     package let isErased: Bool
     /// The members of the event's object, without braces: `"content":{…},"event_id":…`.
@@ -28,17 +28,17 @@ package final class RenderedEvent: Sendable {
 
     package init(
         position: UInt64,
-        eventID: String,
-        type: String,
-        stateKey: String?,
-        sender: String,
-        timestamp: UInt64,
-        redacts: String?,
-        redactedBy: String?,
-        threadRoot: String?,
+        eventID: EventID,
+        type: ByteString,
+        stateKey: ByteString?,
+        sender: UserID,
+        timestamp: WallTime,
+        redacts: EventID?,
+        redactedBy: EventID?,
+        threadRoot: EventID?,
         namesThread: Bool,
-        device: String?,
-        transactionID: String?,
+        device: DeviceID?,
+        transactionID: ByteString?,
         isErased: Bool,
         content: [UInt8]
     ) {
@@ -61,21 +61,21 @@ package final class RenderedEvent: Sendable {
         contentRange = bytes.count..<bytes.count + content.count
         bytes += content
         bytes.append(ascii: ",\"event_id\":")
-        bytes.appendJSONString(eventID)
+        bytes.appendJSONString(eventID.raw)
         bytes.append(ascii: ",\"origin_server_ts\":")
-        bytes.appendDecimal(Int64(clamping: timestamp))
+        bytes.appendDecimal(Int64(clamping: timestamp.milliseconds))
         if let redacts, redactedBy == nil {
             bytes.append(ascii: ",\"redacts\":")
-            bytes.appendJSONString(redacts)
+            bytes.appendJSONString(redacts.raw)
         }
         bytes.append(ascii: ",\"sender\":")
-        bytes.appendJSONString(sender)
+        bytes.appendJSONString(sender.raw)
         if let stateKey {
             bytes.append(ascii: ",\"state_key\":")
-            bytes.appendJSONString(stateKey)
+            bytes.appendJSONString(stateKey.raw)
         }
         bytes.append(ascii: ",\"type\":")
-        bytes.appendJSONString(type)
+        bytes.appendJSONString(type.raw)
         members = bytes
     }
 
@@ -103,7 +103,7 @@ package final class RenderedEvent: Sendable {
     package var isState: Bool { stateKey != nil }
 
     /// A user who is ignored is heard no more, but for the state that they set.
-    package func isUnwanted(ignoring users: Set<String>) -> Bool {
+    package func isUnwanted(ignoring users: Set<UserID>) -> Bool {
         !users.isEmpty && !isState && users.contains(sender)
     }
 

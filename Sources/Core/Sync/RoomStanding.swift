@@ -1,10 +1,11 @@
+package import MatrixModel
 package import MatrixRules
 package import Primitives
 
 /// A user's relation to a room as their account's partition recorded it: what decides whether
 /// and how the room appears in a sync.
 package struct RoomStanding: Hashable, Sendable {
-    package let roomID: String
+    package let roomID: RoomID
     /// Where the room lives.
     package let partition: PartitionID
     package let membership: Membership
@@ -20,7 +21,7 @@ package struct RoomStanding: Hashable, Sendable {
     package let isForgotten: Bool
 
     package init(
-        roomID: String,
+        roomID: RoomID,
         partition: PartitionID,
         membership: Membership,
         previous: Membership?,

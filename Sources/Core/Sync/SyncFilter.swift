@@ -6,8 +6,8 @@ package struct SyncFilter: Hashable, Sendable {
     package var accountData = EventFilter.everything
     package var presence = EventFilter.everything
     /// Rooms the whole answer is limited to.
-    package var rooms: Set<String>?
-    package var notRooms: Set<String> = []
+    package var rooms: Set<RoomID>?
+    package var notRooms: Set<RoomID> = []
     package var includeLeave = false
     package var timeline = EventFilter.everything
     package var state = EventFilter.everything
@@ -20,7 +20,7 @@ package struct SyncFilter: Hashable, Sendable {
 
     package init() {}
 
-    package func permits(room: String) -> Bool {
+    package func permits(room: RoomID) -> Bool {
         if notRooms.contains(room) { return false }
         return rooms?.contains(room) ?? true
     }
@@ -43,8 +43,8 @@ package struct SyncFilter: Hashable, Sendable {
         accountData = try EventFilter(parsing: view.field("account_data"))
         presence = try EventFilter(parsing: view.field("presence"))
         guard let room = try view.object("room") else { return }
-        rooms = try room.wishes("rooms").map(Set.init)
-        notRooms = Set(try room.wishes("not_rooms") ?? [])
+        rooms = try room.ids("rooms")
+        notRooms = try room.ids("not_rooms") ?? []
         includeLeave = try room.flag("include_leave") ?? false
         timeline = try EventFilter(parsing: room.field("timeline"))
         state = try EventFilter(parsing: room.field("state"))
@@ -54,7 +54,7 @@ package struct SyncFilter: Hashable, Sendable {
 
     /// As `EventFilter.checkIDs`, for all of it.
     package func checkIDs() throws(MatrixError) {
-        try MatrixError.checkIDs(rooms, notRooms) { RoomID($0) != nil }
+        try MatrixError.checkIDs(rooms, notRooms)
         for filter in [accountData, presence, timeline, state, ephemeral, roomAccountData] {
             try filter.checkIDs()
         }

@@ -1,10 +1,11 @@
 package import MatrixModel
+package import Primitives
 
 /// An item of account data: type and content, a JSON object.
 package struct AccountDataItem: Hashable, Sendable {
-    package var type: String
+    package var type: ByteString
     package var content: [UInt8]
-    package init(type: String, content: [UInt8]) {
+    package init(type: ByteString, content: [UInt8]) {
         self.type = type
         self.content = content
     }
@@ -20,7 +21,7 @@ package struct AccountDataItem: Hashable, Sendable {
 
 /// A room of a sync, fetched and ready to be written. Knows nothing of where it came from.
 package struct RoomSection: Sendable {
-    package var roomID: String
+    package var roomID: RoomID
     package var timeline: [EventExtras] = []
     package var isLimited = false
     package var previousBatch: String
@@ -37,7 +38,7 @@ package struct RoomSection: Sendable {
     /// Nothing but messages came since the reader was last told something.
     package var isTalk = false
 
-    package init(roomID: String, previousBatch: String, form: StateForm) {
+    package init(roomID: RoomID, previousBatch: String, form: StateForm) {
         self.roomID = roomID
         self.previousBatch = previousBatch
         self.form = form
@@ -52,7 +53,7 @@ package struct RoomSection: Sendable {
 
 extension RoomSection {
     /// The section under `rooms.join`.
-    package func writeJoined(into writer: inout JSONWriter, now: UInt64) {
+    package func writeJoined(into writer: inout JSONWriter, now: WallTime) {
         writer.key(roomID)
         writer.beginObject()
         if let told { writer.raw(told) } else { writeTold(into: &writer, now: now) }
@@ -61,7 +62,7 @@ extension RoomSection {
     }
 
     /// All but what is unread, as members of the section's object.
-    package func written(now: UInt64) -> [UInt8] {
+    package func written(now: WallTime) -> [UInt8] {
         var writer = JSONWriter(reserving: 512)
         writer.beginObject()
         writeTold(into: &writer, now: now)
@@ -69,7 +70,7 @@ extension RoomSection {
         return Array(writer.finish().dropFirst().dropLast())
     }
 
-    private func writeTold(into writer: inout JSONWriter, now: UInt64) {
+    private func writeTold(into writer: inout JSONWriter, now: WallTime) {
         if form == .required { return writeSliding(into: &writer, now: now) }
         writeAccountData(into: &writer)
         writer.key("ephemeral")
@@ -85,7 +86,7 @@ extension RoomSection {
     }
 
     /// The section under `rooms.leave`.
-    package func writeLeft(into writer: inout JSONWriter, now: UInt64) {
+    package func writeLeft(into writer: inout JSONWriter, now: WallTime) {
         writer.key(roomID)
         writer.beginObject()
         writeAccountData(into: &writer)
@@ -101,7 +102,7 @@ extension RoomSection {
         writer.endObject()
     }
 
-    private func writeState(into writer: inout JSONWriter, now: UInt64) {
+    private func writeState(into writer: inout JSONWriter, now: WallTime) {
         writer.key(form.name)
         writer.beginObject()
         writer.key("events")
@@ -112,7 +113,7 @@ extension RoomSection {
         writer.endObject()
     }
 
-    private func writeTimeline(into writer: inout JSONWriter, now: UInt64) {
+    private func writeTimeline(into writer: inout JSONWriter, now: WallTime) {
         writer.key("timeline")
         writer.beginObject()
         writer.key("events")
@@ -169,9 +170,9 @@ private func writeEvents(_ items: [AccountDataItem], into writer: inout JSONWrit
 
 /// An invitation or a knock: its stripped state.
 package struct StrippedRoom: Sendable {
-    package var roomID: String
+    package var roomID: RoomID
     package var events: [RenderedEvent]
-    package init(roomID: String, events: [RenderedEvent]) {
+    package init(roomID: RoomID, events: [RenderedEvent]) {
         self.roomID = roomID
         self.events = events
     }
@@ -200,14 +201,14 @@ package struct SyncBody: Sendable {
 
     private var writer: JSONWriter
     private var part = Part.none
-    private let now: UInt64
+    private let now: WallTime
     /// Bytes written so far.
     package var byteCount: Int { writer.bytes.count }
     /// Nothing in it yet that a client waits for.
     package private(set) var isEmpty = true
 
-    /// - Parameter now: milliseconds since 1970, for the events' `age`.
-    package init(now: UInt64, reserving capacity: Int = 1_024) {
+    /// - Parameter now: the current time, for the events' `age`.
+    package init(now: WallTime, reserving capacity: Int = 1_024) {
         writer = JSONWriter(reserving: capacity)
         self.now = now
         writer.beginObject()

@@ -1,3 +1,5 @@
+package import Primitives
+
 /// An event type as filters name it: `*` stands for any run of characters, and case counts.
 /// Matching takes time linear in the type, whatever the pattern.
 package struct TypePattern: Hashable, Sendable {
@@ -86,7 +88,7 @@ package struct TypePattern: Hashable, Sendable {
 
 /// The event types that one list of a filter names.
 package struct TypeList: Hashable, Sendable {
-    private var names: Set<[UInt8]> = []
+    private var names: Set<ByteString> = []
     private var patterns: [TypePattern] = []
 
     package init(_ texts: [String]) {
@@ -94,7 +96,7 @@ package struct TypeList: Hashable, Sendable {
             if text.utf8.contains(UInt8(ascii: "*")) {
                 patterns.append(TypePattern(text))
             } else {
-                names.insert(Array(text.utf8))
+                names.insert(ByteString(text))
             }
         }
     }
@@ -104,8 +106,8 @@ package struct TypeList: Hashable, Sendable {
     /// Those that have to be tried one after another, for every event.
     package var patternCount: Int { patterns.count }
 
-    package func contains(_ type: String) -> Bool {
-        !names.isEmpty && names.contains(Array(type.utf8))
-            || patterns.contains { $0.matches(type) }
+    package func contains(_ type: ByteString) -> Bool {
+        !names.isEmpty && names.contains(type)
+            || patterns.contains { $0.matches(type.raw) }
     }
 }

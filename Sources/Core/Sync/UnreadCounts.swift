@@ -1,3 +1,6 @@
+package import MatrixModel
+package import Primitives
+
 /// How many events notify somebody since they last read a room, in all and by thread.
 package struct UnreadCounts: Hashable, Sendable {
     package struct Count: Hashable, Sendable {
@@ -22,11 +25,11 @@ package struct UnreadCounts: Hashable, Sendable {
     /// Outside threads.
     package private(set) var main = Count()
     /// By thread root, threads without unread events left out.
-    package private(set) var threads: [String: Count] = [:]
+    package private(set) var threads: [EventID: Count] = [:]
 
     package init() {}
 
-    package mutating func add(thread: String?, highlights: Bool) {
+    package mutating func add(thread: EventID?, highlights: Bool) {
         if let thread {
             threads[thread, default: Count()].add(highlights: highlights)
         } else {
@@ -40,9 +43,13 @@ package struct UnreadCounts: Hashable, Sendable {
     }
 
     /// Takes back what was counted in threads that are read by now, `main` or their roots.
-    package mutating func clear(_ read: some Sequence<String>) {
+    package mutating func clear(_ read: some Sequence<ByteString>) {
         for thread in read {
-            if thread == "main" { main = Count() } else { threads[thread] = nil }
+            if thread == "main" {
+                main = Count()
+            } else {
+                threads[EventID(trusted: thread.raw)] = nil
+            }
         }
     }
 
@@ -57,12 +64,12 @@ package struct ReadPositions: Hashable, Sendable {
     package var everything: UInt64
     /// Of the receipt for the main timeline.
     package var main: UInt64 = 0
-    package var threads: [String: UInt64] = [:]
+    package var threads: [ByteString: UInt64] = [:]
 
     package init(everything: UInt64) { self.everything = everything }
 
     /// - Parameter thread: as in receipts: empty for unthreaded, `main`, or a thread's root.
-    package mutating func read(to position: UInt64, thread: String) {
+    package mutating func read(to position: UInt64, thread: ByteString) {
         switch thread {
         case "": everything = max(everything, position)
         case "main": main = max(main, position)
@@ -70,10 +77,10 @@ package struct ReadPositions: Hashable, Sendable {
         }
     }
 
-    package func hasRead(_ position: UInt64, thread: String?) -> Bool {
+    package func hasRead(_ position: UInt64, thread: EventID?) -> Bool {
         if position <= everything { return true }
         guard let thread else { return position <= main }
-        return position <= threads[thread] ?? 0
+        return position <= threads[ByteString(thread)] ?? 0
     }
 
     /// Nothing from a position on is read.
@@ -82,12 +89,12 @@ package struct ReadPositions: Hashable, Sendable {
     }
 
     /// Up to where a thread of its own, `main` or a root, is read.
-    package subscript(_ thread: String) -> UInt64 {
+    package subscript(_ thread: ByteString) -> UInt64 {
         thread == "main" ? main : threads[thread] ?? 0
     }
 
     /// The threads that are read further than before. Nil where the room as a whole is, or anything less far.
-    package func threadsRead(since before: ReadPositions) -> Set<String>? {
+    package func threadsRead(since before: ReadPositions) -> Set<ByteString>? {
         guard everything == before.everything, main >= before.main,
             before.threads.allSatisfy({ self[$0.key] >= $0.value })
         else { return nil }

@@ -1,5 +1,6 @@
 package import AdminProtocol
 package import AuditLog
+import Primitives
 import Threads
 
 /// A line of the record, opened as far as it can be.
@@ -12,7 +13,7 @@ package struct ShownLine: Sendable {
     /// - Parameter openers: of the line's sealed parts; nil for who has none.
     package init(_ leaf: [UInt8], at index: UInt64, openers: (AuditLine) -> [UInt8]?) {
         number = index + 1
-        line = AuditLine(leaf) ?? AuditLine(time: 0, action: "unreadable", outcome: "unknown")
+        line = AuditLine(leaf) ?? AuditLine(time: .zero, action: "unreadable", outcome: "unknown")
         details = line.opened(with: openers(line))
     }
 
@@ -22,7 +23,7 @@ package struct ShownLine: Sendable {
         .object(
             [
                 .init("number", .integer(Int64(number))),
-                .init("time", .string(utc(milliseconds: line.time))),
+                .init("time", .string(utc(line.time))),
                 .init("action", .string(line.action)), .init("outcome", .string(line.outcome)),
             ] + details.map { .init($0.name, .string($0.value)) }
         )
@@ -39,12 +40,12 @@ package struct LineSearch: Sendable {
     private let before: UInt64?
     private let action: String?
     private let who: String?
-    private let times: Range<UInt64>
+    private let times: Range<WallTime>
 
     package init(_ arguments: AdminValue) throws(AdminFailure) {
-        func moment(_ name: String) throws(AdminFailure) -> UInt64? {
+        func moment(_ name: String) throws(AdminFailure) -> WallTime? {
             guard let text = arguments[name]?.string else { return nil }
-            guard let found = milliseconds(utc: text) ?? milliseconds(utc: text + " 00:00") else {
+            guard let found = parseUTC(text) ?? parseUTC(text + " 00:00") else {
                 throw .badArgument(
                     """
                     Invalid --\(name). Use a UTC date or time, such as 2026-12-24 or '2026-12-24 \
@@ -67,8 +68,8 @@ package struct LineSearch: Sendable {
         before = arguments["before"]?.integer.map { UInt64(max($0, 1)) }
         action = arguments["action"]?.string
         who = arguments["user"]?.string
-        let since = try moment("since") ?? 0
-        times = since..<max(since, try moment("until") ?? .max)
+        let since = try moment("since") ?? .zero
+        times = since..<max(since, try moment("until") ?? .distantFuture)
     }
 
     /// The newest that fit, oldest first.

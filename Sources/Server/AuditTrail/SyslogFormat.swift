@@ -1,5 +1,6 @@
 import AdminProtocol
 package import AuditLog
+package import Primitives
 import Threads
 
 /// Lines as messages of RFC 5424, framed by their length as RFC 5425 has it. All of a message is printable ASCII.
@@ -24,19 +25,19 @@ package struct SyslogFormat: Sendable {
     }
 
     /// Makes the receiver one more who keeps checkpoints.
-    package func frame(_ checkpoint: Checkpoint, at time: UInt64) -> [UInt8] {
+    package func frame(_ checkpoint: Checkpoint, at time: WallTime) -> [UInt8] {
         frame(["checkpoint": .string(checkpoint.note)], as: "checkpoint", at: time)
     }
 
     private func frame(
         _ value: AdminValue,
         as kind: String,
-        at time: UInt64,
+        at time: WallTime,
         isWarning: Bool = false,
         data: String = "-"
     ) -> [UInt8] {
         let priority = Self.facility * 8 + (isWarning ? 4 : 5)
-        let head = "<\(priority)>1 \(utc(milliseconds: time)) \(word(host, 255)) warbler -"
+        let head = "<\(priority)>1 \(utc(time)) \(word(host, 255)) warbler -"
         var message = Array("\(head) \(word(kind, 32)) \(data) ".utf8)
         for unit in value.json().utf16 {
             if (0x20..<0x7F).contains(unit) {

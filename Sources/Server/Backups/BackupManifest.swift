@@ -87,12 +87,12 @@ package struct BackupManifest: Hashable, Sendable {
     /// Uploaded files that the log entries refer to but that are not yet in the target.
     package struct Files: Hashable, Sendable {
         package var waiting: UInt64 = 0
-        /// Since when the oldest of them is: milliseconds since 1970.
-        package var since: UInt64 = 0
+        /// Since when the oldest of them is.
+        package var since = WallTime.zero
 
         package init() {}
 
-        package init(waiting: Int, since: UInt64) {
+        package init(waiting: Int, since: WallTime) {
             self.waiting = UInt64(waiting)
             self.since = since
         }
@@ -108,9 +108,8 @@ package struct BackupManifest: Hashable, Sendable {
 
     package struct Replaced: Hashable, Sendable {
         package var chain: Chain
-        /// Milliseconds since 1970.
-        package var at: UInt64
-        package init(_ chain: Chain, at: UInt64) {
+        package var at: WallTime
+        package init(_ chain: Chain, at: WallTime) {
             self.chain = chain
             self.at = at
         }
@@ -119,11 +118,10 @@ package struct BackupManifest: Hashable, Sendable {
     /// A restore: the number that was drawn for it, and what was taken over.
     package struct Restored: Hashable, Sendable {
         package var history: UInt64
-        /// Milliseconds since 1970.
-        package var moment: UInt64
+        package var moment: WallTime
         /// The last records.
         package var ends: [PartitionID: LogIndex]
-        package init(history: UInt64, moment: UInt64, ends: [PartitionID: LogIndex]) {
+        package init(history: UInt64, moment: WallTime, ends: [PartitionID: LogIndex]) {
             self.history = history
             self.moment = moment
             self.ends = ends
@@ -131,11 +129,11 @@ package struct BackupManifest: Hashable, Sendable {
     }
 
     package struct Branch: Hashable, Sendable {
-        /// Manifests from this term on are of what began with it. When it did: milliseconds since 1970.
+        /// Manifests from this term on are of what began with it. When it did.
         package var term: UInt64
-        package var at: UInt64
+        package var at: WallTime
         /// Up to when both have the same.
-        package var moment: UInt64
+        package var moment: WallTime
         /// The last object in `merged` that the cluster before had written.
         var object: UInt64
         /// What lies behind these records in the objects up to there is no part of this history.
@@ -148,7 +146,7 @@ package struct BackupManifest: Hashable, Sendable {
     /// Goes on from what an earlier incarnation shipped: records behind these ends are others now.
     package mutating func branch(
         at cut: Common,
-        restoredAt: UInt64
+        restoredAt: WallTime
     ) {
         branches.append(
             Branch(
@@ -160,7 +158,9 @@ package struct BackupManifest: Hashable, Sendable {
             )
         )
         // Small objects are few: what is in them is written again.
-        if log.count > 0 { replacedLog.append(Replaced(log, at: writtenAt + Self.branchKept)) }
+        if log.count > 0 {
+            replacedLog.append(Replaced(log, at: writtenAt.adding(milliseconds: Self.branchKept)))
+        }
         log = Chain(from: log.last + 1)
         mergedEnds = mergedEnds.reduce(into: [:]) { ends, one in
             ends[one.key] = min(one.value, cut.ends[one.key] ?? .zero)
@@ -175,8 +175,7 @@ package struct BackupManifest: Hashable, Sendable {
 
     /// What two clusters have in common which were restored since they were one.
     package struct Common: Hashable, Sendable {
-        /// Milliseconds since 1970.
-        package var moment = UInt64.max
+        package var moment = WallTime.distantFuture
         /// The last records; all of a partition that is missing.
         package var ends: [PartitionID: LogIndex] = [:]
         package init() {}
@@ -216,8 +215,7 @@ package struct BackupManifest: Hashable, Sendable {
     }
     /// Names the recovery key.
     package var recipient: KeyFingerprint
-    /// Milliseconds since 1970.
-    package var writtenAt: UInt64
+    package var writtenAt: WallTime
 
     package init(
         _ state: SnapshotManifest,
@@ -225,7 +223,7 @@ package struct BackupManifest: Hashable, Sendable {
         term: UInt64,
         number: UInt64,
         recipient: KeyFingerprint,
-        writtenAt: UInt64
+        writtenAt: WallTime
     ) {
         self.state = state
         self.lineage = lineage
@@ -322,7 +320,7 @@ package struct BackupManifest: Hashable, Sendable {
             lineage.append(
                 Restored(
                     history: try reader.u64(),
-                    moment: try reader.varint(),
+                    moment: try reader.wallTime(),
                     ends: try Self.ends(from: &reader)
                 )
             )
@@ -340,21 +338,21 @@ package struct BackupManifest: Hashable, Sendable {
             branches.append(
                 Branch(
                     term: try reader.varint(),
-                    at: try reader.varint(),
-                    moment: try reader.varint(),
+                    at: try reader.wallTime(),
+                    moment: try reader.wallTime(),
                     object: try reader.varint(),
                     ends: try Self.ends(from: &reader)
                 )
             )
         }
         recipient = KeyFingerprint(try reader.raw(KeyFingerprint.count))
-        writtenAt = try reader.varint()
+        writtenAt = try reader.wallTime()
         proof.keys = try reader.varint()
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
             proof.clocks[PartitionID(try reader.u16())] = HybridTimestamp(try reader.u64())
         }
         files.waiting = try reader.varint()
-        files.since = try reader.varint()
+        files.since = try reader.wallTime()
         checkpoint = try reader.string()
         try reader.expectEnd()
     }
@@ -364,7 +362,7 @@ package struct BackupManifest: Hashable, Sendable {
     ) throws(DecodeError) -> [Replaced] {
         var replaced: [Replaced] = []
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
-            replaced.append(Replaced(try Chain(from: &reader), at: try reader.varint()))
+            replaced.append(Replaced(try Chain(from: &reader), at: try reader.wallTime()))
         }
         return replaced
     }

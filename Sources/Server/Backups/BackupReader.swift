@@ -3,7 +3,7 @@ package import Blobs
 import Dispatch
 import Encryption
 import MessageLog
-import Primitives
+package import Primitives
 import Synchronization
 import Threads
 
@@ -43,14 +43,14 @@ package struct BackupReader: RestoreSource {
     package private(set) var revivedIDs: Set<UInt64> = []
 
     /// - Parameters:
-    ///   - moment: What people saw then is wanted (milliseconds since 1970). If the cluster was restored since, that is what
+    ///   - moment: What people saw then is wanted. If the cluster was restored since, that is what
     ///     it was before.
     ///   - keysMoment: Brings back keys that were destroyed after it, as far as they are still there.
     package init(
         _ target: BackupTarget,
         with opener: ArchiveOpener,
-        at moment: UInt64? = nil,
-        keysOf keysMoment: UInt64? = nil
+        at moment: WallTime? = nil,
+        keysOf keysMoment: WallTime? = nil
     ) throws {
         let found = try target.newestManifest(signedBy: opener.signer, isStrict: moment == nil)
         guard let last = found else {
@@ -58,7 +58,7 @@ package struct BackupReader: RestoreSource {
         }
         var newest = last
         if let branch = last.branches.first(where: {
-            $0.moment < moment ?? 0 && moment ?? 0 < $0.at
+            $0.moment < moment ?? .zero && moment ?? .zero < $0.at
         }) {
             let earlier = try target.newestManifest(
                 signedBy: opener.signer,
@@ -84,7 +84,7 @@ package struct BackupReader: RestoreSource {
         }
         self.newest = newest
         isOver = newest.term != last.term
-        self.moment = moment.map { HybridTimestamp(milliseconds: $0, counter: .max) }
+        self.moment = moment.map { HybridTimestamp($0, counter: .max) }
         self.target = target
         self.opener = opener
         order = ItemOrder(partitions: newest.state.partitions)
@@ -122,7 +122,7 @@ package struct BackupReader: RestoreSource {
     }
 
     /// Of all that were replaced since then: a key may have come and gone between two of them.
-    private mutating func readOldKeys(of moment: UInt64, _ last: BackupManifest) throws {
+    private mutating func readOldKeys(of moment: WallTime, _ last: BackupManifest) throws {
         let old = last.replacedKeys.filter { $0.at > moment && $0.chain.count > 0 }
         guard !old.isEmpty else {
             throw ArchiveError.foreign(
@@ -148,7 +148,7 @@ package struct BackupReader: RestoreSource {
 
     package func laterHistory() throws -> BackupReader? {
         // No restore lies before that moment, and all that can be read behind it is.
-        isOver ? try BackupReader(target, with: opener, at: 0) : nil
+        isOver ? try BackupReader(target, with: opener, at: .zero) : nil
     }
 
     package var part: Double {
@@ -220,7 +220,7 @@ package struct BackupReader: RestoreSource {
             objects += 1
             return true
         } catch ArchiveError.damaged(let why) where wholeUntil > .zero {
-            let known = utc(milliseconds: wholeUntil.milliseconds)
+            let known = utc(wholeUntil.wallTime)
             guard let moment, moment <= wholeUntil else {
                 throw ArchiveError.damaged(
                     "\(why). The backup is intact up to \(known). To restore the "

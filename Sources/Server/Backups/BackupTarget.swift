@@ -120,7 +120,7 @@ package struct BackupTarget: Sendable {
                 continue
             }
             guard isStrict, let trouble else { return manifest }
-            let moment = utc(milliseconds: manifest.state.clock.milliseconds)
+            let moment = utc(manifest.state.clock.wallTime)
             throw ArchiveError.damaged(
                 "\(trouble). The backup is intact up to \(moment). To restore the "
                     + "intact part, specify an earlier time with --to."

@@ -1,3 +1,5 @@
+package import Primitives
+
 /// When a backup is restored for practice: at once when it is new, and then every week, at night where that is possible.
 package enum DrillSchedule {
     private static let day: UInt64 = 24 * 3_600_000
@@ -8,20 +10,20 @@ package enum DrillSchedule {
     package static let lateAfter = 15 * day
 
     /// - Parameters:
-    ///   - last: When the last one began; nil for none. All times are milliseconds since 1970.
+    ///   - last: When the last one began; nil for none.
     ///   - isDone: Whether it went well and had room for everything.
     ///   - hour: Of the day, where the machine is.
     package static func isDue(
-        startedAt: UInt64,
-        last: UInt64?,
+        startedAt: WallTime,
+        last: WallTime?,
         isDone: Bool,
-        now: UInt64,
+        now: WallTime,
         hour: Int
     ) -> Bool {
-        guard let last else { return now >= startedAt + first }
+        guard let last else { return now >= startedAt.adding(milliseconds: first) }
         // The clock was wrong then.
-        guard last <= now + day else { return true }
-        let age = now > last ? now - last : 0
+        guard last <= now.adding(milliseconds: day) else { return true }
+        let age = now.milliseconds(since: last)
         let wanted = isDone ? 7 * day : day
         // A night begins at about the same time again.
         return age >= wanted + day || age >= wanted - day / 4 && nightHours.contains(hour)

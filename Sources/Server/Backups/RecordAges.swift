@@ -5,7 +5,7 @@ import Synchronization
 /// of it, where that of all machines was set back.
 package final class RecordAges: Sendable {
     private struct Look {
-        var at: UInt64
+        var at: MonotonicTime
         var ends: [PartitionID: LogIndex]
     }
 
@@ -15,16 +15,16 @@ package final class RecordAges: Sendable {
 
     package init() {}
 
-    /// - Parameters:
-    ///   - ends: The last record of each partition.
-    ///   - now: Nanoseconds of a monotonic clock.
-    package func note(_ ends: [PartitionID: LogIndex], now: UInt64) {
+    /// - Parameter ends: The last record of each partition.
+    package func note(_ ends: [PartitionID: LogIndex], now: MonotonicTime) {
         looks.withLock { looks in
             guard looks.last?.ends != ends else { return }
             var kept: [Look] = []
             for look in looks + [Look(at: now, ends: ends)] {
                 if kept.count > 1,
-                    look.at - kept[kept.count - 2].at < (now - look.at) / Self.precision
+                    look.at.nanoseconds(since: kept[kept.count - 2].at) < now.nanoseconds(
+                        since: look.at
+                    ) / Self.precision
                 {
                     kept.removeLast()
                 }
@@ -35,12 +35,13 @@ package final class RecordAges: Sendable {
     }
 
     /// How long ago anything was here first that lies behind these records; 0 where nobody has seen that yet.
-    package func nanoseconds(behind shipped: [PartitionID: LogIndex], now: UInt64) -> UInt64 {
+    package func nanoseconds(behind shipped: [PartitionID: LogIndex], now: MonotonicTime) -> UInt64
+    {
         looks.withLock { looks in
             let first = looks.first { look in
                 look.ends.contains { $0.value > shipped[$0.key] ?? .zero }
             }
-            return first.map { now - min($0.at, now) } ?? 0
+            return first.map { now.nanoseconds(since: $0.at) } ?? 0
         }
     }
 }

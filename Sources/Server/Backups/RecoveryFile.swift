@@ -1,4 +1,5 @@
 import Encryption
+import Primitives
 
 /// The file that people keep: the recovery key, and by whom a backup must be signed.
 package struct RecoveryFile: Sendable {
@@ -8,7 +9,7 @@ package struct RecoveryFile: Sendable {
     /// Where backups are.
     package private(set) var targets: [String] = []
     /// Sections of rclone's configuration, by the remote's name.
-    private var remotes: [String: String] = [:]
+    private var remotes: [ByteString: String] = [:]
 
     private static let signerWord = "signer "
     private static let targetWord = "target "
@@ -59,7 +60,7 @@ package struct RecoveryFile: Sendable {
         guard let (name, path) = Self.remote(of: target) else {
             return BackupTarget(FolderStorage(target))
         }
-        guard let section = remotes[name] ?? Rclone.section(of: name) else {
+        guard let section = remotes[ByteString(name)] ?? Rclone.section(of: name) else {
             throw ArchiveError.foreign(
                 "the rclone remote \(name) is not configured; create it with `rclone "
                     + "config`"
@@ -84,7 +85,7 @@ package struct RecoveryFile: Sendable {
                     maxSplits: 1
                 )
                 guard words.count == 2 else { return nil }
-                remotes[String(words[0]), default: ""] += words[1] + "\n"
+                remotes[ByteString(String(words[0])), default: ""] += words[1] + "\n"
                 continue
             }
             guard line.hasPrefix(Self.signerWord) else {

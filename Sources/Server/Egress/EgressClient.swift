@@ -3,6 +3,7 @@ import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NIOSSL
+import Primitives
 import Synchronization
 import Threads
 
@@ -87,12 +88,11 @@ package final class EgressClient: Sendable {
     private let names = WorkerPool(threads: 4, waitingMax: 1_024)
     /// Those that took long before: they hold up each other only.
     private let slowNames = WorkerPool(threads: 1, waitingMax: 1_024)
-    private let known = Mutex<[String: Known]>([:])
+    private let known = Mutex<[ByteString: Known]>([:])
 
     private struct Known {
         var addresses: [EgressAddress]
-        /// On the monotonic clock, in milliseconds.
-        var until: UInt64
+        var until: MonotonicTime
         var wasSlow: Bool
     }
     private static let knownMilliseconds: UInt64 = 60_000
@@ -146,7 +146,7 @@ package final class EgressClient: Sendable {
             if !call.wasHeard.exchange(false, ordering: .relaxed) { call.end(.failure(.timedOut)) }
         }
         call.whenOver { deadline.cancel() }
-        let isSlow = known.withLock { $0[url.host]?.wasSlow == true }
+        let isSlow = known.withLock { $0[ByteString(url.host)]?.wasSlow == true }
         let isTaken = (isSlow ? slowNames : names).submit { [self] in
             guard !call.isOver else { return }
             let addresses = addresses(of: url.host)
@@ -167,19 +167,19 @@ package final class EgressClient: Sendable {
 
     /// As they were a minute ago at most: many phones have one gateway. Each call judges them anew.
     private func addresses(of host: String) -> [EgressAddress] {
-        let begun = monotonicMilliseconds()
+        let begun = MonotonicTime.now
         let kept = known.withLock { known in
-            known[host].flatMap { $0.until > begun ? $0.addresses : nil }
+            known[ByteString(host)].flatMap { $0.until > begun ? $0.addresses : nil }
         }
         if let kept { return kept }
         let addresses = settings.resolve(host)
-        let now = monotonicMilliseconds()
+        let now = MonotonicTime.now
         known.withLock { known in
             if known.count >= Self.knownMax { known.removeAll() }
-            known[host] = Known(
+            known[ByteString(host)] = Known(
                 addresses: addresses,
-                until: now + Self.knownMilliseconds,
-                wasSlow: now - begun > Self.slowMilliseconds
+                until: now.adding(milliseconds: Self.knownMilliseconds),
+                wasSlow: now.milliseconds(since: begun) > Self.slowMilliseconds
             )
         }
         return addresses

@@ -6,7 +6,7 @@ import KeyValue
 import MatrixModel
 package import Media
 import MultiRaft
-import Primitives
+package import Primitives
 package import Providers
 package import Reading
 import Synchronization
@@ -79,7 +79,7 @@ package final class Gateway: Sendable {
         renewable = RenewableTokens(key: node.tokenKey)
         deviceGrant = DeviceGrant(key: node.tokenKey, incarnation: reading.settings.incarnation)
         oauth = OAuthService(key: node.tokenKey, incarnation: reading.settings.incarnation)
-        providers = OpenIDClients(settings.openIDProviders, time: node.milliseconds)
+        providers = OpenIDClients(settings.openIDProviders, time: node.now)
         directory = settings.directory.map { LDAPDirectory($0) }
         networks = NetworkNames(key: node.tokenKey)
         notices = Mutex(NoticeBook(interval: settings.noticesApartMilliseconds))
@@ -92,7 +92,7 @@ package final class Gateway: Sendable {
         )
         let limiter = RateLimiter(settings.rates, tell: node.tell)
         self.limiter = limiter
-        node.whenSpent { limiter.hear($0, now: monotonicMilliseconds()) }
+        node.whenSpent { limiter.hear($0, now: .now) }
         let alarms = Alarms()
         self.pool = pool
         self.alarms = alarms
@@ -101,19 +101,19 @@ package final class Gateway: Sendable {
             settings.accountContact,
             lag: node.lag,
             ask: { [reading] in reading.catchUp($0, $1) },
-            milliseconds: monotonicMilliseconds,
+            now: { .now },
             schedule: { alarms.schedule(afterMilliseconds: $0, $1) }
         )
         // A slow answer counts for more than a quick one.
-        let spent: @Sendable (String, UInt64) -> Void = { user, nanoseconds in
+        let spent: @Sendable (UserID, UInt64) -> Void = { user, nanoseconds in
             let requests = Double(nanoseconds / 1_000_000) / Self.millisecondsOfRequest
             guard requests >= 1 else { return }
-            limiter.owe(.other, user, cost: requests, now: monotonicMilliseconds())
+            limiter.owe(.other, user, cost: requests, now: .now)
         }
         turns = TurnTaking(
             // A task cannot be refused half-way: see `RequestExecutor`.
             on: { job in if !pool.submit(job) { job() } },
-            meter: .init(worked: threadNanoseconds, spent: spent)
+            meter: .init(worked: threadNanoseconds, spent: { spent(UserID(trusted: $0.raw), $1) })
         )
         syncs = SyncWaiter(
             service: reading,
@@ -198,8 +198,8 @@ package final class Gateway: Sendable {
     /// Requests on the request threads, waiting ones included.
     package var requestsUnderWay: Int { underWay.load(ordering: .relaxed) }
 
-    /// Milliseconds since 1970, for all that other nodes compare as well.
-    package var time: UInt64 { node.milliseconds() }
+    /// The cluster's agreed time. Use it for every instant that other nodes also compare.
+    package var time: WallTime { node.now() }
 
     // MARK: One request
 
@@ -263,7 +263,7 @@ package final class Gateway: Sendable {
                 )
                 return
             }
-            let address = request.remoteAddress.network.description
+            let address = ByteString(request.remoteAddress.network.description)
             // Who is known guesses no tokens.
             let isGuess = known == nil
             if isGuess { try limit(.unknownToken, address) }
@@ -297,7 +297,8 @@ package final class Gateway: Sendable {
             }
         }
         let caller =
-            call.authenticated?.session.userID ?? call.request.remoteAddress.network.description
+            call.authenticated.map { ByteString($0.session.userID) }
+            ?? ByteString(call.request.remoteAddress.network.description)
         let explain = endpoint.work.explanation(call) ?? response
         do throws(MatrixError) {
             try limit(endpoint.rate, caller)
@@ -351,7 +352,7 @@ package final class Gateway: Sendable {
     /// Says why not. Whoever hears again and again that they ask too often, and asks on, waits for it: else their
     /// refusals would cost the server more than what it does for others.
     private func refuse(
-        _ caller: String,
+        _ caller: ByteString,
         _ error: MatrixError,
         _ explain: Endpoint.Explain,
         _ responder: Responder
@@ -361,7 +362,7 @@ package final class Gateway: Sendable {
             return responder.respond(response, after: Self.refusalMilliseconds)
         }
         guard error.status == 429,
-            let pause = limiter.take(.refused, caller, now: monotonicMilliseconds())
+            let pause = limiter.take(.refused, caller, now: .now)
         else { return responder.respond(response) }
         responder.respond(response, after: Int(min(pause, 1_000)))
     }
@@ -372,7 +373,7 @@ package final class Gateway: Sendable {
     func run(
         _ template: String,
         _ responder: Responder,
-        for caller: String? = nil,
+        for caller: ByteString? = nil,
         on person: PersonExecutor? = nil,
         saying explain: Endpoint.Explain? = nil,
         _ body: @escaping @Sendable () async throws -> HTTPResponse?
@@ -412,20 +413,21 @@ package final class Gateway: Sendable {
     /// Takes from the caller's bucket, or says how long to wait.
     func limit(
         _ kind: RateKind,
-        _ principal: String,
+        _ principal: some ByteStringRepresentable,
         cost: Double = 1
     ) throws(MatrixError) {
-        try refuse(limiter.take(kind, principal, cost: cost, now: monotonicMilliseconds()))
+        try refuse(limiter.take(kind, principal, cost: cost, now: .now))
     }
 
     /// Counts work that is under way as one more request of somebody: who comes next may have to wait for it.
-    func countAsRequest(by user: String) {
-        limiter.owe(.other, user, cost: 1, now: monotonicMilliseconds())
+    func countAsRequest(by user: UserID) {
+        limiter.owe(.other, user, cost: 1, now: .now)
     }
 
     /// Refuses what `limit` would refuse, and takes nothing.
-    func checkLimit(_ kind: RateKind, _ principal: String) throws(MatrixError) {
-        try refuse(limiter.wait(for: kind, principal, now: monotonicMilliseconds()))
+    func checkLimit(_ kind: RateKind, _ principal: some ByteStringRepresentable) throws(MatrixError)
+    {
+        try refuse(limiter.wait(for: kind, principal, now: .now))
     }
 
     /// - Parameter wait: nil for what is granted.
@@ -435,10 +437,10 @@ package final class Gateway: Sendable {
 
     struct Cost: Sendable {
         let kind: RateKind
-        let principal: String
-        init(_ kind: RateKind, _ principal: String) {
+        let principal: ByteString
+        init(_ kind: RateKind, _ principal: some ByteStringRepresentable) {
             self.kind = kind
-            self.principal = principal
+            self.principal = ByteString(principal)
         }
     }
 

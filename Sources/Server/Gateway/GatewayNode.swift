@@ -25,8 +25,8 @@ package struct GatewayNode: Sendable {
     package let tell: @Sendable (SpentLimit) -> Void
     package let whenSpent: @Sendable (@escaping @Sendable (SpentLimit) -> Void) -> Void
     package let mintCommandID: @Sendable () -> CommandID
-    /// Milliseconds since 1970, by most nodes' clocks.
-    package let milliseconds: @Sendable () -> UInt64
+    /// The current time according to the majority of the nodes' clocks.
+    package let now: @Sendable () -> WallTime
     /// Fresh random bytes.
     package let random: @Sendable (Int) -> [UInt8]
     package let number: @Sendable () -> NodeID
@@ -43,7 +43,7 @@ package struct GatewayNode: Sendable {
         tell = { node.tell($0) }
         whenSpent = { node.whenSpent($0) }
         mintCommandID = { node.mintCommandID() }
-        milliseconds = { node.agreedMilliseconds(at: wallMilliseconds()) }
+        now = { node.agreedMilliseconds(at: WallTime.now) }
         random = { node.random($0) }
         number = { node.number }
         key = { node.key($0) }

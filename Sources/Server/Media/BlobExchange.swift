@@ -38,12 +38,12 @@ package final class BlobExchange: @unchecked Sendable {
         var sources: [NodeID]
         var asked = 0
         var total: Int?
-        var movedAt: UInt64
+        var movedAt: MonotonicTime
         var attempts = 0
         /// Where the last gap was noticed.
         var gap: Int?
 
-        init(_ copy: consuming BlobCopy, from sources: [NodeID], at now: UInt64) {
+        init(_ copy: consuming BlobCopy, from sources: [NodeID], at now: MonotonicTime) {
             self.copy = copy
             self.sources = sources
             movedAt = now
@@ -54,7 +54,7 @@ package final class BlobExchange: @unchecked Sendable {
     private struct Offer {
         var keepers: Set<NodeID>
         let isEnough: IsEnough
-        var movedAt: UInt64
+        var movedAt: MonotonicTime
         var waiting: [@Sendable (Bool) -> Void]
     }
 
@@ -196,7 +196,7 @@ package final class BlobExchange: @unchecked Sendable {
 
     // MARK: On the queue
 
-    private var now: UInt64 { monotonicMilliseconds() }
+    private var now: MonotonicTime { .now }
 
     private func remove(_ blob: Digest) {
         // Long after the last piece of them came.
@@ -343,7 +343,8 @@ package final class BlobExchange: @unchecked Sendable {
     }
 
     private func look() {
-        for (blob, fetch) in fetches where fetch.movedAt + Self.stallMilliseconds <= now {
+        for (blob, fetch) in fetches
+        where fetch.movedAt.adding(milliseconds: Self.stallMilliseconds) <= now {
             fetch.attempts += 1
             if fetch.attempts >= Self.attemptsMax {
                 tryNext(blob, fetch)
@@ -353,7 +354,7 @@ package final class BlobExchange: @unchecked Sendable {
             }
         }
         for (blob, offer) in offers {
-            guard offer.movedAt + patience > now else {
+            guard offer.movedAt.adding(milliseconds: patience) > now else {
                 end(blob, isKept: false)
                 continue
             }

@@ -1,4 +1,5 @@
 import Glibc
+import Primitives
 import Threads
 
 /// Runs a sandboxed program as a filter from standard input to standard output, with a deadline.
@@ -44,7 +45,7 @@ package enum ChildProcess {
             }
             close(process.descriptor)
         }
-        let deadline = monotonicMilliseconds() + milliseconds
+        let deadline = MonotonicTime.now.adding(milliseconds: milliseconds)
         let bytes = try exchange(input.writer, output.reader, until: deadline, bytesMax, next)
         // A compromised program could close its output and then sleep.
         var exit = [pollfd(fd: process.descriptor, events: Int16(POLLIN), revents: 0)]
@@ -71,14 +72,17 @@ package enum ChildProcess {
     }
 
     /// Blocks until one of the descriptors is ready, and throws when the deadline passes.
-    private static func awaitEvent(_ descriptors: inout [pollfd], until deadline: UInt64) throws {
+    private static func awaitEvent(
+        _ descriptors: inout [pollfd],
+        until deadline: MonotonicTime
+    ) throws {
         while true {
-            let now = monotonicMilliseconds()
-            guard now < deadline else { throw Failure(description: "the program timed out") }
+            let remaining = deadline.milliseconds(since: .now)
+            guard remaining > 0 else { throw Failure(description: "the program timed out") }
             let ready = poll(
                 &descriptors,
                 nfds_t(descriptors.count),
-                Int32(clamping: deadline - now)
+                Int32(clamping: remaining)
             )
             if ready > 0 { return }
             if ready < 0, errno != EINTR { throw failure("poll") }
@@ -89,7 +93,7 @@ package enum ChildProcess {
     private static func exchange(
         _ input: Int32,
         _ output: Int32,
-        until deadline: UInt64,
+        until deadline: MonotonicTime,
         _ bytesMax: Int,
         _ next: () throws -> [UInt8]
     ) throws -> [UInt8] {

@@ -58,14 +58,14 @@ package final class FileCensus: Sendable {
         let (number, bell) = (UInt64.random(in: .min ... .max), Semaphore())
         questions.withLock { $0[number] = Question(bell: bell) }
         defer { questions.withLock { $0[number] = nil } }
-        let end = monotonicNanoseconds() + milliseconds * 1_000_000
-        var next: UInt64 = 0
+        let end = MonotonicTime.now.adding(milliseconds: milliseconds)
+        var next = MonotonicTime.zero
         while true {
             let answers = Answers(questions.withLock { $0[number]?.counts ?? [:] })
-            let (left, now) = (nodes.subtracting(answers.counts.keys), monotonicNanoseconds())
+            let (left, now) = (nodes.subtracting(answers.counts.keys), MonotonicTime.now)
             guard !left.isEmpty, now < end, !isEnough(answers) else { return answers }
             if now >= next {
-                next = now + Self.pause
+                next = now.adding(nanoseconds: Self.pause)
                 for node in left {
                     if node == own {
                         answer(number, to: own)

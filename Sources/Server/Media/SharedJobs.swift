@@ -1,3 +1,5 @@
+package import MatrixModel
+import Primitives
 import Synchronization
 import Threads
 
@@ -8,7 +10,7 @@ package final class SharedJobs<Wish: Hashable & Sendable, Outcome: Sendable>: Se
         var waiting: [Wish: [CheckedContinuation<Outcome?, Never>]] = [:]
         var running: Set<Wish> = []
         /// In whose turn something is to be done, until that has come.
-        var lines: [String: Set<Wish>] = [:]
+        var lines: [UserID: Set<Wish>] = [:]
         var count = 0
         var isStopped = false
     }
@@ -42,14 +44,15 @@ package final class SharedJobs<Wish: Hashable & Sendable, Outcome: Sendable>: Se
     /// What comes of `work`, or of somebody else's for the same wish; nil where too much waits already.
     package func outcome(
         of wish: Wish,
-        for person: String,
+        for person: UserID,
         _ work: @escaping @Sendable () -> Outcome
     ) async -> Outcome? {
         await withCheckedContinuation { continuation in
             switch state.withLock({ enter(continuation, wish, person, &$0) }) {
             case .refused: continuation.resume(returning: nil)
             case .waits: break
-            case .needsTurn: turns.submit(for: person) { [self] in run(wish, for: person, work) }
+            case .needsTurn:
+                turns.submit(for: ByteString(person)) { [self] in run(wish, for: person, work) }
             }
         }
     }
@@ -64,7 +67,7 @@ package final class SharedJobs<Wish: Hashable & Sendable, Outcome: Sendable>: Se
     private func enter(
         _ continuation: CheckedContinuation<Outcome?, Never>,
         _ wish: Wish,
-        _ person: String,
+        _ person: UserID,
         _ state: inout State
     ) -> Entry {
         guard !state.isStopped else { return .refused }
@@ -82,7 +85,7 @@ package final class SharedJobs<Wish: Hashable & Sendable, Outcome: Sendable>: Se
         return entry
     }
 
-    private func run(_ wish: Wish, for person: String, _ work: () -> Outcome) {
+    private func run(_ wish: Wish, for person: UserID, _ work: () -> Outcome) {
         let mayWork = state.withLock { state in
             state.count -= 1
             state.lines[person]?.remove(wish)

@@ -1,5 +1,7 @@
 package import Blobs
 package import Encryption
+package import MatrixModel
+import Primitives
 import Synchronization
 import Threads
 
@@ -44,7 +46,7 @@ package final class Thumbnailer: Sendable {
         let file: Digest
         let salt: UInt64
         let bytes: Int
-        var usedAt: UInt64
+        var usedAt: MonotonicTime
     }
 
     private struct State {
@@ -93,7 +95,7 @@ package final class Thumbnailer: Sendable {
         _ file: BlobReader,
         _ size: ThumbnailSize,
         moves: Bool,
-        for person: String
+        for person: UserID
     ) async throws -> BlobReader {
         let beginning = try file.read(0..<min(file.size, ImageKind.beginning))
         guard let kind = ImageKind(beginning) else { throw Failure.noPicture }
@@ -138,7 +140,7 @@ package final class Thumbnailer: Sendable {
 
     private func known(_ wish: Wish) -> Made? {
         state.withLock { state in
-            state.made[wish]?.usedAt = monotonicMilliseconds()
+            state.made[wish]?.usedAt = .now
             return state.made[wish]
         }
     }
@@ -185,7 +187,7 @@ package final class Thumbnailer: Sendable {
                 file: try writer.finish(),
                 salt: salt,
                 bytes: max(picture.count, Self.countedBytesMin),
-                usedAt: monotonicMilliseconds()
+                usedAt: .now
             )
             keep(made, for: wish)
             return .success(made)

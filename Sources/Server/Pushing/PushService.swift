@@ -32,9 +32,9 @@ package final class PushService: @unchecked Sendable {
     private struct Session {
         let partition: PartitionID
         var reader: PushReader
-        var rooms: Set<String> = []
+        var rooms: Set<RoomID> = []
         /// Unread events by room, where they were counted.
-        var counts: [String: Int] = [:]
+        var counts: [RoomID: Int] = [:]
         var pushers: [PusherID: Pusher] = [:]
     }
 
@@ -51,15 +51,15 @@ package final class PushService: @unchecked Sendable {
     private let failed = Atomic<Int>(0)
 
     /// Accounts' partitions that this node leads, each with when it begins to push for them.
-    private var led: [PartitionID: UInt64] = [:]
+    private var led: [PartitionID: MonotonicTime] = [:]
     private var active: Set<PartitionID> = []
-    private var sessions: [String: Session] = [:]
+    private var sessions: [UserID: Session] = [:]
     /// Who is to hear of a room's events.
-    private var members: [String: Set<String>] = [:]
+    private var members: [RoomID: Set<UserID>] = [:]
     /// Who was just invited.
-    private var invited: [String: Set<String>] = [:]
+    private var invited: [RoomID: Set<UserID>] = [:]
     /// People for whom nothing is done for a while, each with whether they have to be loaded then.
-    private var resting: [String: Bool] = [:]
+    private var resting: [UserID: Bool] = [:]
     private var isStopped = false
     private var serials: UInt64 = 0
 
@@ -99,7 +99,7 @@ package final class PushService: @unchecked Sendable {
 
     private func look() {
         guard !isStopped else { return }
-        let now = monotonicMilliseconds()
+        let now = MonotonicTime.now
         let leads = leads()
         for partition in led.keys where !leads.contains(partition) {
             led[partition] = nil
@@ -108,7 +108,7 @@ package final class PushService: @unchecked Sendable {
             isNeeded.store(!sessions.isEmpty, ordering: .releasing)
         }
         for partition in leads where led[partition] == nil {
-            led[partition] = now + (isAlone() ? 0 : settings.takeoverMilliseconds)
+            led[partition] = now.adding(milliseconds: isAlone() ? 0 : settings.takeoverMilliseconds)
         }
         for (partition, time) in led where time <= now && !active.contains(partition) {
             // Where it cannot be read, it is tried again.
@@ -121,7 +121,7 @@ package final class PushService: @unchecked Sendable {
         queue.asyncAfter(deadline: .now() + 1) { [self] in look() }
     }
 
-    private func end(_ user: String) {
+    private func end(_ user: UserID) {
         guard let session = sessions.removeValue(forKey: user) else { return }
         for room in session.rooms {
             members[room]?.remove(user)
@@ -132,7 +132,7 @@ package final class PushService: @unchecked Sendable {
     /// All wait in one queue, and what is read for somebody takes as long as they like: many rooms, much that is
     /// unread, other rules each time. After such work they rest ten times as long.
     /// - Parameter begun: `threadNanoseconds` before it.
-    private func charge(_ user: String, since begun: UInt64) {
+    private func charge(_ user: UserID, since begun: UInt64) {
         let milliseconds = Int((threadNanoseconds() - begun) / 1_000_000)
         guard milliseconds >= 2, resting[user] == nil else { return }
         resting[user] = false
@@ -146,7 +146,7 @@ package final class PushService: @unchecked Sendable {
     }
 
     /// Reads a user's pushers, and what none of them was told yet.
-    private func load(_ user: String) {
+    private func load(_ user: UserID) {
         guard resting[user] == nil else {
             resting[user] = true
             return
@@ -165,7 +165,7 @@ package final class PushService: @unchecked Sendable {
         else { return }
         var session = Session(partition: partition, reader: reader, rooms: Set(rooms))
         session.counts = before?.counts ?? [:]
-        let oldest = wallMilliseconds() - settings.ageMaxMilliseconds
+        let oldest = WallTime.now.subtracting(milliseconds: settings.ageMaxMilliseconds)
         for pusher in found {
             guard let content = try? JSONValue(parsing: pusher.content, limits: .stored),
                 let wish = PusherWish(content)
@@ -251,7 +251,7 @@ package final class PushService: @unchecked Sendable {
         }
     }
 
-    private func said(in room: String, at position: StreamPosition) {
+    private func said(in room: RoomID, at position: StreamPosition) {
         let guests = invited.removeValue(forKey: room) ?? []
         let present = members[room] ?? []
         let readers = present.union(guests).compactMap { sessions[$0]?.reader }
@@ -271,12 +271,12 @@ package final class PushService: @unchecked Sendable {
         }
     }
 
-    private func pushers(of user: String) -> [PusherID] {
+    private func pushers(of user: UserID) -> [PusherID] {
         sessions[user].map { Array($0.pushers.keys) } ?? []
     }
 
     /// Their other devices show a number that is too high.
-    private func read(_ room: String, by user: String) {
+    private func read(_ room: RoomID, by user: UserID) {
         sessions[user]?.counts[room] = nil
         for id in pushers(of: user) {
             sessions[user]?.pushers[id]?.mayHaveOtherBadge = true
@@ -285,7 +285,7 @@ package final class PushService: @unchecked Sendable {
     }
 
     /// Rooms with something unread, and invitations.
-    private func badge(of user: String, with notice: PushNotice?, _ view: ReadView) -> Int {
+    private func badge(of user: UserID, with notice: PushNotice?, _ view: ReadView) -> Int {
         guard let session = sessions[user] else { return 0 }
         var counts = session.counts
         for room in session.rooms where counts[room] == nil {
@@ -298,7 +298,7 @@ package final class PushService: @unchecked Sendable {
 
     // MARK: Telling gateways
 
-    private func pump(_ user: String, _ id: PusherID) {
+    private func pump(_ user: UserID, _ id: PusherID) {
         guard !isStopped, resting[user] == nil, let reader = sessions[user]?.reader,
             var pusher = sessions[user]?.pushers[id], !pusher.isBusy
         else { return }
@@ -306,7 +306,7 @@ package final class PushService: @unchecked Sendable {
         defer { charge(user, since: begun) }
         let view = reading.ownView()
         guard (try? view.isLocked(user)) != true else { return }
-        let oldest = wallMilliseconds() - settings.ageMaxMilliseconds
+        let oldest = WallTime.now.subtracting(milliseconds: settings.ageMaxMilliseconds)
         // What cannot be read now is told: better once too often than never.
         let notice = pusher.next(since: oldest) { (try? view.isUnread($0, by: reader)) ?? true }
         defer { sessions[user]?.pushers[id] = pusher }
@@ -335,7 +335,7 @@ package final class PushService: @unchecked Sendable {
         _ notice: PushNotice?,
         _ badge: Int,
         _ wish: PusherWish,
-        of user: String,
+        of user: UserID,
         _ id: PusherID,
         _ serial: UInt64
     ) {
@@ -353,7 +353,12 @@ package final class PushService: @unchecked Sendable {
         let body = try? JSONValue(parsing: answer.body, limits: JSONLimits())
         let rejected = body?["rejected"]?.elements ?? []
         if rejected.contains(.string(wish.pushKey)) {
-            let removal = SetPusher(userID: user, deviceID: "", id: id, content: [])
+            let removal = SetPusher(
+                userID: user,
+                deviceID: DeviceID(trusted: ""),
+                id: id,
+                content: []
+            )
             Task { [self] in
                 let isGone = await perform(.setPusher(removal), partition)
                 if !isGone { queue.async { [self] in release(user, id, serial) } }
@@ -377,7 +382,7 @@ package final class PushService: @unchecked Sendable {
         }
     }
 
-    private func release(_ user: String, _ id: PusherID, _ serial: UInt64) {
+    private func release(_ user: UserID, _ id: PusherID, _ serial: UInt64) {
         guard sessions[user]?.pushers[id]?.serial == serial else { return }
         sessions[user]?.pushers[id]?.isBusy = false
         pump(user, id)

@@ -39,8 +39,7 @@ struct Pusher {
     /// Tells it from the one that had its place before.
     let serial: UInt64
     let wish: PusherWish
-    /// Milliseconds since 1970.
-    let setAt: UInt64
+    let setAt: WallTime
     /// In the order of each partition.
     private(set) var pending: [PushNotice] = []
     /// The last event of each partition that was queued, or told before.
@@ -56,7 +55,7 @@ struct Pusher {
         _ id: PusherID,
         serial: UInt64,
         _ wish: PusherWish,
-        setAt: UInt64,
+        setAt: WallTime,
         pushed: [PartitionID: StreamPosition]
     ) {
         self.id = id
@@ -75,7 +74,7 @@ struct Pusher {
 
     /// The next to be told. What is no news any more is passed over, and so is what is too old, but for the newest.
     mutating func next(
-        since time: UInt64,
+        since time: WallTime,
         isNews: (PushNotice) -> Bool
     ) -> PushNotice? {
         while let first = pending.first {
@@ -104,27 +103,27 @@ extension PusherWish {
     func notification(
         _ notice: PushNotice?,
         badge: Int,
-        setAt: UInt64,
+        setAt: WallTime,
         details: PushDetails?
     ) -> [UInt8] {
         var device: JSONValue = [
             "app_id": .string(app), "pushkey": .string(pushKey),
-            "pushkey_ts": .integer(Int64(clamping: setAt / 1_000)), "data": data,
+            "pushkey_ts": .integer(Int64(clamping: setAt.milliseconds / 1_000)), "data": data,
         ]
         var told: JSONValue = ["counts": ["unread": .integer(Int64(badge))]]
         if let notice {
             let isUrgent =
                 notice.highlights || notice.type == "m.room.encrypted"
                 || notice.tweaks.contains { $0.key == "sound" }
-            told["event_id"] = .string(notice.eventID)
-            told["room_id"] = .string(notice.roomID)
+            told["event_id"] = .string(notice.eventID.raw)
+            told["room_id"] = .string(notice.roomID.raw)
             told["prio"] = .string(isUrgent ? "high" : "low")
             if let details, !wantsIDsOnly {
                 device["tweaks"] = .object(notice.tweaks)
-                told["type"] = .string(notice.type)
-                told["sender"] = .string(notice.sender)
-                told["sender_display_name"] = details.sender.map { .string($0) }
-                told["room_name"] = details.room.map { .string($0) }
+                told["type"] = .string(notice.type.raw)
+                told["sender"] = .string(notice.sender.raw)
+                told["sender_display_name"] = details.senderName.map { .string($0) }
+                told["room_name"] = details.roomName.map { .string($0) }
                 told["user_is_target"] = notice.isInvitation ? true : nil
                 told["content"] = try? JSONValue(parsing: details.content, limits: .stored)
             }

@@ -1,4 +1,5 @@
 package import Homeserver
+package import MatrixModel
 import Primitives
 import Projections
 
@@ -9,7 +10,7 @@ extension ReadService {
     }
 
     /// The ID of somebody's key by this node's rows as they are; nil where they have no such account.
-    package func keyID(of userID: String) throws -> UInt64? {
+    package func keyID(of userID: UserID) throws -> UInt64? {
         try view().home(of: userID).account(userID)?.keyID
     }
 }

@@ -1,7 +1,7 @@
 package import Homeserver
 import KeyValue
 package import Keyspace
-import MatrixModel
+package import MatrixModel
 package import MultiRaft
 package import Primitives
 import Sync
@@ -22,7 +22,7 @@ package final class ReadService: Sendable {
         @Sendable ([PartitionID], _ done: @escaping @Sendable (NodeError?) -> Void) -> Void
     /// Has the other nodes hear that somebody types in a room for so many milliseconds, or has stopped.
     package typealias TellTyping =
-        @Sendable (_ userID: String, _ roomID: String, _ milliseconds: UInt64) -> Void
+        @Sendable (_ userID: UserID, _ roomID: RoomID, _ milliseconds: UInt64) -> Void
     /// Runs a job soon, on the reading pool.
     package typealias Execute = @Sendable (@escaping @Sendable () -> Void) -> Void
     /// The same for many at once.
@@ -31,7 +31,7 @@ package final class ReadService: Sendable {
     package let settings: ReadSettings
     package let map: PartitionMap
     let feed: ChangeFeed
-    let now: @Sendable () -> UInt64
+    let now: @Sendable () -> WallTime
     let opened: OpenedContent
     let entrances: RoomEntrances
     private let look: @Sendable () -> StoreView
@@ -47,7 +47,6 @@ package final class ReadService: Sendable {
     /// - Parameters:
     ///   - keys: as the node's key directory has them.
     ///   - look: a fresh look at the store.
-    ///   - now: milliseconds since 1970.
     ///   - holdsAll: whether these rows have all that was ever answered: then no leader is asked for it.
     ///   - presence: who is there; nil where nobody is told of it.
     ///   - take: has messages removed that their devices have; calls back when that was decided.
@@ -59,7 +58,7 @@ package final class ReadService: Sendable {
         keys: @escaping @Sendable (UInt64) -> KeyLookup,
         barrier: @escaping Barrier,
         look: @escaping @Sendable () -> StoreView,
-        now: @escaping @Sendable () -> UInt64,
+        now: @escaping @Sendable () -> WallTime,
         tellTyping: @escaping TellTyping = { _, _, _ in },
         currency: Currency = .alone,
         holdsAll: @escaping @Sendable () -> Bool = { false },
@@ -126,7 +125,8 @@ package final class ReadService: Sendable {
     package func ownView() -> ReadView { view() }
 
     /// The rows as of now or later, in the partitions of these rooms, users and aliases.
-    package func latest(_ ids: some Sequence<String>) async throws -> ReadView {
+    package func latest(_ ids: some Sequence<some ByteStringRepresentable>) async throws -> ReadView
+    {
         try await latest(in: Set(ids.map { map.partition(of: $0) }))
     }
 
@@ -154,7 +154,7 @@ package final class ReadService: Sendable {
 
     /// The same for who cannot wait in a task. It looks where the barrier calls back.
     package func latest(
-        _ ids: some Sequence<String>,
+        _ ids: some Sequence<some ByteStringRepresentable>,
         _ done: @escaping @Sendable (Result<ReadView, NodeError>) -> Void
     ) {
         barrier(Set(ids.map { map.partition(of: $0) }).sorted()) { [self] error in
@@ -170,7 +170,7 @@ package final class ReadService: Sendable {
 
     /// The rows of a room for a page that begins at a token: with all that the token knows of, or
     /// as of now where it knows of nothing there.
-    package func view(of roomID: String, from token: String?) async throws -> ReadView {
+    package func view(of roomID: RoomID, from token: String?) async throws -> ReadView {
         let view = view()
         let partition = map.partition(of: roomID)
         if let place = token.flatMap({ PageToken($0) })?.position(in: partition),
@@ -231,7 +231,7 @@ package final class ReadService: Sendable {
     /// A first sync is a latest read: of the account, then of the rooms it names. Calls back on the
     /// reading pool when this node holds all that.
     func prepareFirstSync(
-        of userID: String,
+        of userID: UserID,
         on execute: @escaping Execute,
         _ done: @escaping @Sendable ((any Error)?) -> Void
     ) {
@@ -255,7 +255,7 @@ package final class ReadService: Sendable {
     /// Calls back as soon as access tokens of a user are void: those of the devices named, or all of
     /// them. Whoever remembers sessions must heed it at once.
     package func whenTokensEnd(
-        _ body: @escaping @Sendable (_ userID: String, _ devices: [String]?) -> Void
+        _ body: @escaping @Sendable (_ userID: UserID, _ devices: [DeviceID]?) -> Void
     ) {
         feed.observe { change in
             switch change {
@@ -267,7 +267,7 @@ package final class ReadService: Sendable {
     }
 
     /// Calls back as soon as a user is locked, or open again.
-    package func whenLocked(_ body: @escaping @Sendable (_ userID: String) -> Void) {
+    package func whenLocked(_ body: @escaping @Sendable (_ userID: UserID) -> Void) {
         feed.observe { change in
             if case .locked(let user) = change { body(user) }
         }

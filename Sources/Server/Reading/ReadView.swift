@@ -1,6 +1,6 @@
 import Homeserver
 import Keyspace
-import MatrixModel
+package import MatrixModel
 import MatrixRules
 import MultiRaft
 import Primitives
@@ -19,10 +19,10 @@ package struct ReadView: Sendable {
     var served: [PartitionID] { store.served }
 
     func reader(_ partition: PartitionID) -> StateReader { store.reader(partition) }
-    func home(of id: String) -> StateReader { store.home(of: id) }
+    func home(of id: some ByteStringRepresentable) -> StateReader { store.home(of: id) }
     func applied(_ partition: PartitionID) -> LogIndex { store.applied(partition) }
 
-    func now() -> UInt64 { service.now() }
+    func now() -> WallTime { service.now() }
 
     func answering<Answer>(_ body: () throws -> Answer) throws(MatrixError) -> Answer {
         try service.answering(body)
@@ -30,7 +30,7 @@ package struct ReadView: Sendable {
 
     // MARK: Rooms
 
-    func rows(of roomID: String) throws -> RoomRows? {
+    func rows(of roomID: RoomID) throws -> RoomRows? {
         let reader = home(of: roomID)
         guard let room = try reader.room(roomID) else { return nil }
         return RoomRows(roomID, room, reader, service.renderer)
@@ -38,7 +38,7 @@ package struct ReadView: Sendable {
 
     /// The room as the requester may see it. Whoever may not enter learns no more than that: an
     /// unknown room gives the same answer.
-    func access(_ roomID: String, _ requester: Requester) throws -> RoomAccess {
+    func access(_ roomID: RoomID, _ requester: Requester) throws -> RoomAccess {
         let refusal = MatrixError.forbidden(
             "You are not a member of this room, and its history is not public"
         )
@@ -51,7 +51,7 @@ package struct ReadView: Sendable {
     }
 
     /// What somebody may see of a room, if anything; nil where there is no such room.
-    func look(into roomID: String, as userID: String) throws -> RoomAccess? {
+    func look(into roomID: RoomID, as userID: UserID) throws -> RoomAccess? {
         let reader = home(of: roomID)
         let applied = applied(reader.partition)
         // What is out of service is not served from memory either.
@@ -89,9 +89,9 @@ package struct ReadView: Sendable {
 
 /// Who asks.
 package struct Requester: Sendable, Hashable {
-    package let userID: String
-    package let deviceID: String
-    package init(userID: String, deviceID: String) {
+    package let userID: UserID
+    package let deviceID: DeviceID
+    package init(userID: UserID, deviceID: DeviceID) {
         self.userID = userID
         self.deviceID = deviceID
     }

@@ -39,7 +39,9 @@ package struct StoreView: Sendable {
     }
 
     /// The partition of a room, a user or an alias.
-    package func home(of id: String) -> StateReader { reader(map.partition(of: id)) }
+    package func home(of id: some ByteStringRepresentable) -> StateReader {
+        reader(map.partition(of: id))
+    }
 
     func applied(_ partition: PartitionID) -> LogIndex { positions(partition) }
 

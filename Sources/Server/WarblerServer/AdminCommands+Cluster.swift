@@ -37,14 +37,14 @@ extension AdminCommands {
         let secret = Entropy.bytes(JoinRequest.secretCount)
         let token = JoinToken(
             hash: Cipher.sha256(secret),
-            expiresAt: wallMilliseconds() + Self.tokenLifetime
+            expiresAt: WallTime.now.adding(milliseconds: Self.tokenLifetime)
         )
         _ = try submit(.setJoinToken(SetJoinToken(name: name, token: token)), to: .control)
         let line = JoinLine(host: this.peer.key, secret: secret, address: address)
         return [
             "name": .string(name),
             "token": .string(line.description),
-            "expires_at": .integer(Int64(clamping: token.expiresAt)),
+            "expires_at": .integer(Int64(clamping: token.expiresAt.milliseconds)),
         ]
     }
 
@@ -123,13 +123,13 @@ extension AdminCommands {
     func listJoinTokens() throws(AdminFailure) -> AdminValue {
         try waiting { [node] in try await node.readBarrier([.control]) }
         let tokens = try reading { try node.view().reader(.control).joinTokens() }
-        let now = wallMilliseconds()
+        let now = WallTime.now
         return [
             "tokens": .array(
                 tokens.filter { $0.token.expiresAt > now }.map { one in
                     [
                         "name": .string(one.name),
-                        "expires_at": .integer(Int64(clamping: one.token.expiresAt)),
+                        "expires_at": .integer(Int64(clamping: one.token.expiresAt.milliseconds)),
                     ]
                 }
             )
@@ -160,7 +160,7 @@ extension AdminCommands {
                     + "or not a voter. Check `warbler cluster status`."
             )
         }
-        let end = wallMilliseconds() + Self.transferSeconds * 1_000
+        let end = WallTime.now.adding(milliseconds: Self.transferSeconds * 1_000)
         var told = -1
         while true {
             // Who had not caught up is asked again.
@@ -170,7 +170,7 @@ extension AdminCommands {
             let leads = picture.nodes.first { $0.id == found.id }?.leads ?? 0
             if leads != told { progress(["leader_count": .integer(Int64(leads))]) }
             told = leads
-            guard leads < picture.groups.count, wallMilliseconds() < end else {
+            guard leads < picture.groups.count, WallTime.now < end else {
                 return [
                     "name": .string(found.name), "leader_count": .integer(Int64(leads)),
                     "partitions": .integer(Int64(picture.groups.count)),
@@ -196,7 +196,7 @@ extension AdminCommands {
             )
         }
         try change(found.id, .drain)
-        let end = wallMilliseconds() + Self.drainSeconds * 1_000
+        let end = WallTime.now.adding(milliseconds: Self.drainSeconds * 1_000)
         var told = (votes: -1, leads: -1, files: UInt64(0))
         while true {
             let picture = try view.picture()
@@ -204,7 +204,7 @@ extension AdminCommands {
             let (votes, leads) = (seen?.votes ?? 0, seen?.leads ?? 0)
             // Fewer than three copies are worse than a voter that is about to go.
             let isNeeded = picture.nodes.count <= 3
-            let isLate = wallMilliseconds() > end
+            let isLate = WallTime.now > end
             let hasHandedOver = leads == 0 && (votes == 0 || isNeeded)
             let files =
                 hasHandedOver || isLate

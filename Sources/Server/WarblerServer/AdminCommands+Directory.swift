@@ -1,5 +1,6 @@
 import AdminProtocol
 import Gateway
+import MatrixModel
 import Providers
 
 /// People whom an organisation's directory knows.
@@ -17,8 +18,8 @@ extension AdminCommands {
             if isConfirmed { try directory.act(on: roll, isConfirmed: true) }
             return [
                 "users": .integer(Int64(roll.total)),
-                "missing": .array(roll.missing.map { .string($0) }),
-                "reappeared": .array(roll.returned.map { .string($0) }),
+                "missing": .array(roll.missing.map { .string($0.raw) }),
+                "reappeared": .array(roll.returned.map { .string($0.raw) }),
                 "state": .string(
                     isConfirmed
                         ? "missing users were locked" : directory.trouble?.text ?? "ok"

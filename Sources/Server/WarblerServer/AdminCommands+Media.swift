@@ -2,6 +2,7 @@ import AdminProtocol
 import Configuration
 import Gateway
 import Homeserver
+import Primitives
 import Reading
 
 /// Uploaded files, as an operator deals with them.
@@ -16,7 +17,7 @@ extension AdminCommands {
             guard case .stored(let file) = line.row.content else { return .null }
             return [
                 "uri": .string("mxc://\(server)/\(line.id.text)"),
-                "uploaded_at": .integer(Int64(line.row.createdAt)),
+                "uploaded_at": .integer(Int64(line.row.createdAt.milliseconds)),
                 "size_bytes": .integer(Int64(clamping: file.size)),
                 "quarantined": .bool(line.row.isQuarantined),
             ]

@@ -1,6 +1,7 @@
 import AdminProtocol
 import Gateway
 import Homeserver
+import MatrixModel
 import Primitives
 import Reading
 
@@ -20,12 +21,12 @@ extension AdminCommands {
             let report = one.report
             return [
                 "id": .string(name(one)),
-                "reported_at": .integer(Int64(report.row.reportedAt)),
-                "reported_by": .string(report.userID),
-                "user_id": report.isOfUser ? .string(report.roomID) : .null,
-                "room_id": report.isOfUser ? .null : .string(report.roomID),
-                "event_id": report.eventID.isEmpty ? .null : .string(report.eventID),
-                "sender": one.sender.map { .string($0) } ?? .null,
+                "reported_at": .integer(Int64(report.row.reportedAt.milliseconds)),
+                "reported_by": .string(report.userID.raw),
+                "user_id": report.isOfUser ? .string(report.roomID.raw) : .null,
+                "room_id": report.isOfUser ? .null : .string(report.roomID.raw),
+                "event_id": report.eventID.map { .string($0.raw) } ?? .null,
+                "sender": one.sender.map { .string($0.raw) } ?? .null,
                 "reason": one.reason.map { .string($0) } ?? .null,
             ]
         }

@@ -80,11 +80,11 @@ extension AdminCommands {
     }
 
     private func answer(
-        _ user: String,
+        _ user: UserID,
         _ generated: String?,
         phoneLink: String? = nil
     ) -> AdminValue {
-        var members: [AdminValue.Member] = [.init("user_id", .string(user))]
+        var members: [AdminValue.Member] = [.init("user_id", .string(user.raw))]
         if let generated { members.append(.init("password", .string(generated))) }
         if let phoneLink { members.append(.init("phone_link", .string(phoneLink))) }
         return .object(members)
@@ -99,12 +99,12 @@ extension AdminCommands {
             let user = try waiting { [accounts] in
                 try await accounts.deactivate(name, erase: false)
             }
-            return ["user_id": .string(user)]
+            return ["user_id": .string(user.raw)]
         }
         let (user, erasure) = try followingErasure(progress) { () throws(AdminFailure) in
             try waiting { [accounts] in try await accounts.deactivate(name, erase: true) }
         }
-        return .object([.init("user_id", .string(user))] + erasure.members)
+        return .object([.init("user_id", .string(user.raw))] + erasure.members)
     }
 
     func invite(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
@@ -137,7 +137,7 @@ extension AdminCommands {
         let name = try request.text("name")
         let account = try waiting { [accounts] in try await accounts.lock(name, isLocked) }
         return [
-            "user_id": .string(account.userID), "locked": .bool(!account.locks.isEmpty),
+            "user_id": .string(account.userID.raw), "locked": .bool(!account.locks.isEmpty),
             "locked_by_ldap": .bool(account.locks.contains(.byDirectory)),
         ]
     }
@@ -150,7 +150,7 @@ extension AdminCommands {
             try await accounts.link(name, provider, subject, isLinked)
         }
         let factors = try waiting { try account.factors() }
-        return ["user_id": .string(account.userID), "linked_identities": linked(factors)]
+        return ["user_id": .string(account.userID.raw), "linked_identities": linked(factors)]
     }
 
     private func linked(_ factors: Factors) -> AdminValue {
@@ -178,7 +178,7 @@ extension AdminCommands {
                 .init("recovery_codes", .integer(Int64(factors.recoveryCodes.count))),
                 .init("app_passwords", .array(factors.appPasswords.map { .string($0.name) })),
                 .init("linked_identities", linked(factors)),
-                .init("devices", .array(devices.map { .string($0.id) })),
+                .init("devices", .array(devices.map { .string($0.id.raw) })),
                 .init("rooms_joined", .integer(Int64(rooms.count))),
             ]
         )
@@ -191,8 +191,8 @@ extension AdminCommands {
         let note: [AdminValue.Member] =
             account.isSpeaker ? [.init("note", "server notices user")] : []
         return [
-            .init("user_id", .string(account.userID)),
-            .init("created_at", .integer(Int64(account.createdAt))),
+            .init("user_id", .string(account.userID.raw)),
+            .init("created_at", .integer(Int64(account.createdAt.milliseconds))),
             .init("role", .string(gateway.role(of: account.userID).name)),
             .init("deactivated", .bool(account.isDeactivated)),
             .init("locked", .bool(!account.locks.isEmpty)),

@@ -3,6 +3,7 @@ import Configuration
 import Encryption
 import Gateway
 import KeyFiles
+import MatrixModel
 import MessageLog
 import MultiRaft
 import Primitives
@@ -153,14 +154,25 @@ struct AdminCommands: Sendable {
         _ request: AdminRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
-        let room = try request.text("room_id")
+        let room = try request.roomID()
         let (_, erasure) = try followingErasure(progress) { () throws(AdminFailure) in
             try waiting { [gateway] in try await RoomAdministration(gateway).shred(room) }
         }
-        return .object([.init("room_id", .string(room))] + erasure.members)
+        return .object([.init("room_id", .string(room.raw))] + erasure.members)
     }
 
     private func rebuild(_ progress: (AdminValue) -> Void) throws(AdminFailure) -> AdminValue {
         try reading { try RebuildCheck(files).run(configuration, progress) }
+    }
+}
+
+extension AdminRequest {
+    /// Returns the argument `room_id`. A malformed ID fails in the same way as an unknown room.
+    func roomID() throws(AdminFailure) -> RoomID {
+        let text = try text("room_id")
+        guard let room = RoomID(text) else {
+            throw AdminFailure(code: "M_NOT_FOUND", message: "Room \(text) does not exist.")
+        }
+        return room
     }
 }

@@ -2,6 +2,7 @@ import Gateway
 import Logging
 import MatrixModel
 import Observability
+import Primitives
 import Providers
 import Synchronization
 import Threads
@@ -15,7 +16,7 @@ final class DirectoryWatch: @unchecked Sendable {
     /// The accounts that the directory opens. All of these block.
     struct Accounts: Sendable {
         var members: @Sendable () throws -> [RollCall.Member]
-        var lock: @Sendable (_ user: String, _ isLocked: Bool) throws -> Void
+        var lock: @Sendable (_ user: UserID, _ isLocked: Bool) throws -> Void
         var followGroups: @Sendable () throws -> Void
     }
 
@@ -35,7 +36,7 @@ final class DirectoryWatch: @unchecked Sendable {
     private let logger: Logger
     private let timer = EverySecond("wbl-directory")
     private let found = Mutex<Trouble?>(nil)
-    private var next: UInt64 = 0
+    private var next = MonotonicTime.zero
     private var led = false
     private var told: Trouble?
 
@@ -110,7 +111,7 @@ final class DirectoryWatch: @unchecked Sendable {
         let leads = leads()
         defer { led = leads }
         // Who leads anew does not know when the one before asked.
-        guard monotonicMilliseconds() >= next || leads && !led else { return }
+        guard MonotonicTime.now >= next || leads && !led else { return }
         var pause = pauseSeconds
         do {
             let roll = try callRoll()
@@ -120,7 +121,7 @@ final class DirectoryWatch: @unchecked Sendable {
             pause = min(pause, Self.retrySeconds)
         }
         tell(trouble)
-        next = monotonicMilliseconds() + UInt64(pause) * 1_000
+        next = MonotonicTime.now.adding(milliseconds: UInt64(pause) * 1_000)
     }
 
     /// One line for each change.

@@ -6,6 +6,7 @@ import HTTPService
 import Homeserver
 import Logging
 import Observability
+import Primitives
 import Synchronization
 import Threads
 
@@ -76,7 +77,7 @@ final class FrontDoor: Sendable {
     /// Clients refuse a certificate by its dates, and nothing else here tells of it.
     func warnOfCertificate() {
         guard let dates = server.certificateDates else { return }
-        let now = Int(wallMilliseconds() / 1_000)
+        let now = Int(WallTime.now.milliseconds / 1_000)
         let isGood = dates.begin <= now && now < dates.end
         guard !isGood || dates.end < now + Self.certificateWarningSeconds else { return }
         logger.record(
@@ -84,8 +85,12 @@ final class FrontDoor: Sendable {
             "TLS certificate is invalid or expires soon; replace it and send SIGHUP",
             [
                 .code: "E-TLS",
-                .notBefore: LogValue(utc(milliseconds: UInt64(clamping: dates.begin) * 1_000)),
-                .notAfter: LogValue(utc(milliseconds: UInt64(clamping: dates.end) * 1_000)),
+                .notBefore: LogValue(
+                    utc(WallTime(milliseconds: UInt64(clamping: dates.begin) * 1_000))
+                ),
+                .notAfter: LogValue(
+                    utc(WallTime(milliseconds: UInt64(clamping: dates.end) * 1_000))
+                ),
             ]
         )
     }

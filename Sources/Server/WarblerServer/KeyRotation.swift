@@ -6,6 +6,7 @@ import KeyFiles
 import Logging
 import MultiRaft
 import Observability
+import Primitives
 import RocksKeyValue
 import Synchronization
 import Threads
@@ -41,7 +42,7 @@ final class KeyRotation: Sendable {
     private func begin() throws -> UInt32 {
         try makeRoom()
         let ring = try files.nodeRing.change { ring in
-            ring.rotating(.data, milliseconds: wallMilliseconds(), random: Entropy.bytes)
+            ring.rotating(.data, milliseconds: WallTime.now.milliseconds, random: Entropy.bytes)
         }
         let current = ring.current(.data)
         // The ring is durable before a file is written under the new key.
@@ -80,13 +81,14 @@ final class KeyRotation: Sendable {
 
     private static let epochsSpared = 8
 
-    /// Milliseconds since 1970 at which the epoch in use is too old.
-    var due: UInt64 {
-        files.nodeRing.ring.current(.data).createdMilliseconds + UInt64(days) * 86_400_000
+    /// The time at which the epoch in use is too old.
+    var due: WallTime {
+        WallTime(milliseconds: files.nodeRing.ring.current(.data).createdMilliseconds)
+            .adding(milliseconds: UInt64(days) * 86_400_000)
     }
 
     /// Cheap; call it now and then. What fails is logged and tried at the next call.
-    func rotateIfDue(now: UInt64) {
+    func rotateIfDue(now: WallTime) {
         do {
             try turn.withLock { _ in
                 guard now >= due else { return }
@@ -130,7 +132,7 @@ final class KeyRotation: Sendable {
             "generation": .integer(Int64(ring.generation)),
             "current_data_epoch": .integer(Int64(current.epoch)),
             "rotation_days": .integer(Int64(days)),
-            "next_rotation_at": .integer(Int64(clamping: due)),
+            "next_rotation_at": .integer(Int64(clamping: due.milliseconds)),
             "data_epochs": .array(epochs),
             "cluster": .string(cluster.clusterName),
             "cluster_generation": .integer(Int64(cluster.generation)),

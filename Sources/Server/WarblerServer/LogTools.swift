@@ -233,4 +233,4 @@ extension PartitionID {
 }
 
 /// `2026-11-21T10:15:02Z`
-func utc(_ clock: HybridTimestamp) -> String { utc(milliseconds: clock.milliseconds) }
+func utc(_ clock: HybridTimestamp) -> String { utc(clock.wallTime) }

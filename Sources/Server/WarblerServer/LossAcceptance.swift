@@ -52,7 +52,7 @@ struct LossAcceptance {
         var accepted: [AdminValue] = []
         var movedRows: String?
         let log = files.logDatabase.options.path
-        let movedLog = "\(log)-before-loss-\(wallMilliseconds() / 1_000)"
+        let movedLog = "\(log)-before-loss-\(WallTime.now.milliseconds / 1_000)"
         do {
             let folded = try wanted.contains { one in
                 let applied = try recovery.applied(one.partition)
@@ -85,7 +85,7 @@ struct LossAcceptance {
     private func setRowsAside() throws -> String {
         try files.state.close()
         let old = files.directory + "/state"
-        let new = old + "-before-loss-\(wallMilliseconds() / 1_000)"
+        let new = old + "-before-loss-\(WallTime.now.milliseconds / 1_000)"
         guard rename(old, new) == 0 else {
             throw StoreError(.ioError, "\(old): \(String(cString: strerror(errno)))")
         }
@@ -175,7 +175,7 @@ struct LossAcceptance {
             wanted,
             promised: promised,
             identity: identity,
-            wallMilliseconds: wallMilliseconds()
+            now: WallTime.now
         ) { try store.write($0, sync: true) }
         let stretches: [LostStretch?] = wanted.losses.isEmpty ? [nil] : wanted.losses
         let rows = stretches.map { stretch -> AdminValue in

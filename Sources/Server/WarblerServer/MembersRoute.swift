@@ -3,6 +3,7 @@ import HTTPService
 import Homeserver
 import Keyspace
 import MatrixModel
+import Primitives
 import Reading
 
 /// `POST /_warbler/bench/members/{roomId}`, with `--bench` only: makes the accounts that the body names, in words, and
@@ -23,7 +24,8 @@ struct MembersRoute: Sendable {
             HTTPRoute { request, responder in
                 Task {
                     do {
-                        let room = request.parameters["roomId"] ?? ""
+                        // A malformed ID names no room, so the command is rejected.
+                        let room = RoomID(trusted: request.parameters["roomId"] ?? "")
                         for name in request.body.split(separator: UInt8(ascii: " ")) {
                             try await join(String(decoding: name, as: UTF8.self), room)
                         }
@@ -38,18 +40,18 @@ struct MembersRoute: Sendable {
         )
     }
 
-    private func join(_ name: String, _ roomID: String) async throws {
+    private func join(_ name: String, _ roomID: RoomID) async throws {
         let accounts = AccountAdministration(gateway)
         let user = try await accounts.create(name, passwordHash: "*")
         let member = Member(
             userID: user,
-            keyID: try await accounts.find(user).keyID,
+            keyID: try await accounts.find(user.raw).keyID,
             displayName: name,
             avatarURL: nil
         )
         let event = EventIntent(
             type: "m.room.member",
-            stateKey: user,
+            stateKey: ByteString(user),
             content: Array(#"{"displayname":"\#(name)","membership":"join"}"#.utf8),
             subject: member
         )

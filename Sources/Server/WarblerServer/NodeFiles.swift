@@ -8,6 +8,7 @@ import Keyspace
 import LogFiles
 import MessageLog
 import MultiRaft
+import Primitives
 import RocksKeyValue
 import Synchronization
 import Threads
@@ -327,9 +328,9 @@ final class MarkKeeper: Sendable {
     func begin(_ found: [MarkEntry]) throws { try keep(found) }
 
     /// The last thing that is written here: the next start counts what is stored as lost.
-    func disown(_ disks: RolledBackDisks, wallMilliseconds: UInt64) throws {
+    func disown(_ disks: RolledBackDisks, now: WallTime) throws {
         try state.withLock { state in
-            let seconds = UInt32(truncatingIfNeeded: wallMilliseconds / 1_000)
+            let seconds = UInt32(truncatingIfNeeded: now.milliseconds / 1_000)
             state.mark.disown(disks, seconds: seconds)
             state.isDisowned = true
             try state.file.write(state.mark)

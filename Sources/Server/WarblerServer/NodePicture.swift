@@ -28,7 +28,7 @@ struct NodePicture: Sendable {
     let rings: ClusterRings
     let keeper: BlobKeeper
     let directory: DirectoryWatch?
-    private let started = wallMilliseconds()
+    private let started = WallTime.now
 
     init(
         configuration: Configuration,
@@ -65,10 +65,10 @@ struct NodePicture: Sendable {
             readiness + [
                 .init("version", .string(BuildInfo.version)),
                 .init("server_name", .string(node.serverName)),
-                .init("started_at", .integer(Int64(started))),
+                .init("started_at", .integer(Int64(started.milliseconds))),
                 .init(
                     "uptime_seconds",
-                    .integer(Int64((max(wallMilliseconds(), started) - started) / 1_000))
+                    .integer(Int64(WallTime.now.milliseconds(since: started) / 1_000))
                 ),
                 .init("connections", .integer(Int64(http.connectionsOpen))),
                 .init("requests_in_flight", .integer(Int64(http.requestsInFlight))),
@@ -113,7 +113,7 @@ struct NodePicture: Sendable {
             "disk_bytes": try bytes(of: files.state),
             "unflushed_entries": .integer(Int64(unflushed.entries)),
             "unflushed_bytes": .integer(Int64(unflushed.bytes)),
-            "last_flush_at": upkeep.lastFlush.map { .integer(Int64($0)) } ?? .null,
+            "last_flush_at": upkeep.lastFlush.map { .integer(Int64($0.milliseconds)) } ?? .null,
         ]
     }
 
@@ -133,7 +133,7 @@ struct NodePicture: Sendable {
             "data_epoch": .integer(Int64(current.epoch)),
             "created_at": .integer(Int64(clamping: current.createdMilliseconds)),
             "data_epochs": .integer(Int64(ring.epochs(of: .data).count)),
-            "next_rotation_at": .integer(Int64(clamping: rotation.due)),
+            "next_rotation_at": .integer(Int64(clamping: rotation.due.milliseconds)),
             "wrap_epoch": .integer(Int64(node.keys.ring.wrapper.epoch.number)),
             "erasure_pending_nodes": try rings.erasure().nodes,
         ]

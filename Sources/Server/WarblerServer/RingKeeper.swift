@@ -1,5 +1,6 @@
 import Encryption
 import KeyFiles
+import Primitives
 import Synchronization
 import Threads
 
@@ -29,7 +30,7 @@ final class RingKeeper<Ring: SealedRing>: Sendable {
                         "Restore keys/\(Ring.kind.fileName) from a copy of this node's data directory"
                 )
             }
-            inUse = Mutex(try file.create(root: root, milliseconds: wallMilliseconds()))
+            inUse = Mutex(try file.create(root: root, milliseconds: WallTime.now.milliseconds))
             warnings = []
             return
         }

@@ -301,11 +301,11 @@ final class Service: Sendable {
                     }
                 }
             },
-            heard: { feed.hear($0, now: wallMilliseconds()) },
+            heard: { feed.hear($0, now: WallTime.now) },
             failed: { error in
                 if let disks = error as? RolledBackDisks {
                     // Where this fails, the next start is told again.
-                    try? files.mark.disown(disks, wallMilliseconds: wallMilliseconds())
+                    try? files.mark.disown(disks, now: WallTime.now)
                 }
                 fatal(error)
             },
@@ -356,7 +356,9 @@ final class Service: Sendable {
 
     /// A machine without a clock of its own may begin in 1970, and date messages so.
     private func warnOfTime(_ newest: HybridTimestamp) {
-        guard newest.milliseconds > wallMilliseconds() + Self.timeBehindMax else { return }
+        guard newest.wallTime > WallTime.now.adding(milliseconds: Self.timeBehindMax) else {
+            return
+        }
         logger.record(
             .warning,
             "system clock is behind the log",

@@ -7,6 +7,8 @@ import Homeserver
 import Identity
 import MatrixModel
 import MultiRaft
+import Partitions
+import Primitives
 import Providers
 import Pushing
 import Reading
@@ -212,5 +214,12 @@ extension HTTPSettings {
             }
             return range
         }
+    }
+}
+
+extension SharedSettings {
+    init(_ configuration: Configuration) {
+        let values = configuration.shared.map { (ByteString($0), $1) }
+        self.init(Dictionary(uniqueKeysWithValues: values))
     }
 }

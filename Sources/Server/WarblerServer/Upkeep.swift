@@ -39,7 +39,7 @@ final class Upkeep: @unchecked Sendable {
         var sinceFlush = 0
         var sinceStart = 0
         /// Milliseconds since 1970.
-        var lastFlush: UInt64?
+        var lastFlush: WallTime?
     }
     /// Partitions out of service that were told.
     private let told = Mutex<Set<PartitionID>>([])
@@ -76,7 +76,7 @@ final class Upkeep: @unchecked Sendable {
         node.note(disk.level)
         look()
         tellFaults()
-        rotation.rotateIfDue(now: wallMilliseconds())
+        rotation.rotateIfDue(now: WallTime.now)
         source.schedule(deadline: .now() + 1, repeating: 1)
         source.setEventHandler { [self] in everySecond() }
         source.resume()
@@ -196,13 +196,13 @@ final class Upkeep: @unchecked Sendable {
         look()
         tellFaults()
         scrub()
-        feed.sweep(now: wallMilliseconds())
+        feed.sweep(now: WallTime.now)
         let (waited, age) = times.withLock {
             $0.sinceFlush += 1
             $0.sinceStart += 1
             return ($0.sinceFlush, $0.sinceStart)
         }
-        if age % Self.rotationCheckSeconds == 0 { rotation.rotateIfDue(now: wallMilliseconds()) }
+        if age % Self.rotationCheckSeconds == 0 { rotation.rotateIfDue(now: WallTime.now) }
         if age % clockCheckSeconds == 0 { tellClockTrouble() }
         if age % Self.closedTimeSeconds == 0 { closedTime.note(node) }
         if age % Self.oldFolderSeconds == 0 { RecoveredFolder.removeOld(in: closedTime.directory) }
@@ -214,7 +214,7 @@ final class Upkeep: @unchecked Sendable {
         times.withLock { $0.sinceFlush = 0 }
         do {
             try node.flush()
-            times.withLock { $0.lastFlush = wallMilliseconds() }
+            times.withLock { $0.lastFlush = WallTime.now }
             health.remove(.faulty)
         } catch {
             health.add(.faulty)
@@ -227,7 +227,7 @@ final class Upkeep: @unchecked Sendable {
 
     /// When folded rows were last brought to the disk for their age or number; milliseconds since
     /// 1970.
-    var lastFlush: UInt64? { times.withLock { $0.lastFlush } }
+    var lastFlush: WallTime? { times.withLock { $0.lastFlush } }
 }
 
 extension Logger {

@@ -132,7 +132,7 @@ extension MessageLog {
         _ found: LogExamination,
         promised: MarkEntry?,
         identity: LogIdentity?,
-        wallMilliseconds: UInt64,
+        now: WallTime,
         write: (WriteBatch) throws -> Void
     ) throws {
         var clock = HybridClock(last: tail.clock)
@@ -153,7 +153,7 @@ extension MessageLog {
                 of: stretch?.indexes,
                 promised: hard,
                 term: term,
-                clock: clock.next(wallMilliseconds: wallMilliseconds),
+                clock: clock.next(now: now),
                 reason: reason,
                 identity: identity,
                 into: &batch,

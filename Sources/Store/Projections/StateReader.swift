@@ -71,12 +71,13 @@ package struct StateReader: Sendable {
     }
 
     /// Rows by the text that ends their keys, in order.
-    package func named<Value: RowValue>(
-        _ prefix: RowPrefix<Value>
-    ) throws -> [(name: String, row: Value)] {
-        var found: [(name: String, row: Value)] = []
+    package func named<Name: ByteStringRepresentable, Value: RowValue>(
+        _ prefix: RowPrefix<Value>,
+        as _: Name.Type = Name.self
+    ) throws -> [(name: Name, row: Value)] {
+        var found: [(name: Name, row: Value)] = []
         try rows(prefix) { key, row in
-            if let name = key.last() { found.append((name, row)) }
+            if let name = key.last(as: Name.self) { found.append((name, row)) }
             return true
         }
         return found

@@ -136,12 +136,17 @@ extension Simulation {
     func checkDevices() throws {
         guard let reading = nodes[present[0]].process?.reading else { return }
         for user in Set(devices.tags.keys).union(devices.receipts.keys).sorted() {
-            let first = SyncRequest(requester: Requester(userID: user, deviceID: "new"), timeout: 0)
+            let first = SyncRequest(
+                requester: Requester(userID: user, deviceID: DeviceID(trusted: "new")),
+                timeout: 0
+            )
             let answer = try JSONDocument(parsing: try reading.look(first)).root
             for (room, tags) in (devices.tags[user] ?? [:]).sorted(by: { $0.key < $1.key }) {
-                let items = answer["rooms"]?["join"]?[room]?["account_data"]?["events"]
+                let items = answer["rooms"]?["join"]?[room.raw]?["account_data"]?["events"]
                 let stored = items?.elements.first { $0["type"]?.string == "m.tag" }
-                let found = Set(stored?["content"]?["tags"]?.members.map(\.key) ?? [])
+                let found = Set(
+                    stored?["content"]?["tags"]?.members.map { ByteString($0.key) } ?? []
+                )
                 guard let lost = tags.subtracting(found).min() else { continue }
                 throw Violation(
                     "no edit is lost to another",
@@ -155,25 +160,27 @@ extension Simulation {
     }
 
     private func check(
-        _ events: [String],
-        readBy user: String,
-        in roomID: String,
+        _ events: [EventID],
+        readBy user: UserID,
+        in roomID: RoomID,
         _ answer: JSONView
     ) throws {
         guard let rows = nodes[present[0]].process?.node.view(),
             let room = people.rooms.first(where: { $0.id == roomID })
         else { return }
         let timeline = try timeline(of: room, rows.reader(room.partition))
-        let items = answer["rooms"]?["join"]?[roomID]?["ephemeral"]?["events"]
+        let items = answer["rooms"]?["join"]?[roomID.raw]?["ephemeral"]?["events"]
         let stored = items?.elements.first { $0["type"]?.string == "m.receipt" }
-        let last = stored?["content"]?.members.first { $0.value["m.read"]?[user] != nil }?.key
+        let receipt = stored?["content"]?.members.first { $0.value["m.read"]?[user.raw] != nil }
+        let last = receipt.map { EventID(trusted: $0.key) }
         let place = last.flatMap { timeline.firstIndex(of: $0) } ?? -1
         guard let lost = events.first(where: { timeline.firstIndex(of: $0) ?? 0 > place }) else {
             return
         }
         throw Violation(
             "what was read stays read",
-            "\(user) has read \(roomID) up to \(lost), and is said to have up to \(last ?? "nothing")"
+            "\(user) has read \(roomID) up to \(lost), and is said to have up to "
+                + (last?.raw ?? "nothing")
         )
     }
 }

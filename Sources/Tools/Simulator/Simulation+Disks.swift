@@ -230,7 +230,7 @@ extension Simulation {
         case is DiskStalled where hasHung(node.diskHangsSince, node.diskHangsUntil): break
         case is HostStalled where hasHung(node.hostHangsSince, node.hostHangsUntil): break
         case let past as RolledBackDisks where node.disk.isOfPast:
-            node.disk.disown(past, seconds: UInt32(node.clock.time.wall() / 1_000))
+            node.disk.disown(past, seconds: UInt32(node.clock.time.wall().milliseconds / 1_000))
         case let error as StoreError where error.code == .noSpace && node.disk.isFull: break
         default:
             throw Violation("a process ends for good reasons only", "node \(node.id): \(error)")

@@ -8,8 +8,8 @@ extension Simulation {
     func checkKeys(_ errand: Client.Errand, _ answer: CommandAnswer) throws {
         guard case .claim(let other) = errand.goal, case .text(let text) = answer else { return }
         let device = people.clients[other].device
-        let keys = try JSONDocument(parsing: Array(text.utf8)).root[device]?.members.map(\.key)
-        for key in keys ?? [] where !people.keysHandedOut.insert(key).inserted {
+        let keys = try JSONDocument(parsing: Array(text.utf8)).root[device.raw]?.members.map(\.key)
+        for key in keys ?? [] where !people.keysHandedOut.insert(ByteString(key)).inserted {
             throw Violation(
                 "a one-time key is handed out once",
                 "\(key) of \(people.clients[other].user) was handed out again"

@@ -101,7 +101,7 @@ extension Simulation {
         // It may have found out who the others are.
         scheduleWatch(number)
         let due = process.stepped.due
-        schedule(number, at: max(node.busyUntil, due == 0 ? 0 : node.clock.moment(of: due)))
+        schedule(number, at: max(node.busyUntil, due == .zero ? 0 : node.clock.moment(of: due)))
     }
 
     // MARK: Liveness
@@ -110,9 +110,9 @@ extension Simulation {
     /// or its disk said something.
     private func scheduleWatch(_ number: Int) {
         let node = nodes[number]
-        guard let due = node.process?.stepped.livenessDue, due != .max else { return }
+        guard let due = node.process?.stepped.livenessDue, due != .distantFuture else { return }
         let soon = now + machines.within(Self.wakeUp)
-        let time = due == 0 ? soon : max(soon, node.clock.moment(of: due))
+        let time = due == .zero ? soon : max(soon, node.clock.moment(of: due))
         guard time < node.nextWatch ?? .max else { return }
         node.nextWatch = time
         events.add(.watch(node: number, life: node.life), at: time)

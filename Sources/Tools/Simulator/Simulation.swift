@@ -117,7 +117,7 @@ package final class Simulation {
         }
         cluster = ClusterRing.create(
             root: SecretKey(random(32)),
-            milliseconds: MachineClock.firstDate,
+            milliseconds: MachineClock.firstDate.milliseconds,
             random: random
         )
         people = Population(

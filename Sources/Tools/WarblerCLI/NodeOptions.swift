@@ -2,6 +2,7 @@ import AdminProtocol
 import ArgumentParser
 import Configuration
 import Glibc
+import Primitives
 import Threads
 
 /// How to find the node and how to show what it says.
@@ -119,13 +120,13 @@ struct NodeOptions: ParsableArguments {
         defer { progress.end() }
         // It has not ended yet.
         var isGone = false
-        var silentSince = wallMilliseconds()
-        while wallMilliseconds() < silentSince + Self.startSeconds * 1_000 {
+        var silentSince = WallTime.now
+        while WallTime.now < silentSince.adding(milliseconds: Self.startSeconds * 1_000) {
             usleep(200_000)
             do throws(AdminClient.Problem) {
                 let answer = try AdminClient(socketPath: path).call(AdminRequest(command: "status"))
                 { _ in }
-                silentSince = wallMilliseconds()
+                silentSince = WallTime.now
                 if answer["ready"]?.bool == true {
                     if isGone { return }
                     continue
@@ -196,7 +197,7 @@ final class ProgressLine {
     private let isShown: Bool
     private var width = 0
     /// The earliest time for the next line, in monotonic milliseconds.
-    private var nextLine: UInt64 = 0
+    private var nextLine = MonotonicTime.zero
 
     init(isShown: Bool) { self.isShown = isShown }
 
@@ -207,8 +208,8 @@ final class ProgressLine {
             let blank = String(repeating: " ", count: max(0, width - text.count))
             Terminal.note("\r\(text)\(blank)")
             width = text.count
-        } else if monotonicMilliseconds() >= nextLine {
-            nextLine = monotonicMilliseconds() + 1_000
+        } else if MonotonicTime.now >= nextLine {
+            nextLine = MonotonicTime.now.adding(milliseconds: 1_000)
             Terminal.note(text + "\n")
         }
     }

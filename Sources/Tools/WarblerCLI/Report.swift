@@ -1,4 +1,5 @@
 import AdminProtocol
+import Primitives
 import Threads
 
 /// A text formatter for command results. It prints one field per line, and a list of objects as a table.
@@ -43,7 +44,7 @@ enum Report {
 
     /// Returns a time since the Unix epoch as a date, such as `2026-12-26 16:43:36 UTC`.
     static func time(milliseconds: some BinaryInteger) -> String {
-        let text = utc(milliseconds: UInt64(clamping: milliseconds))
+        let text = utc(WallTime(milliseconds: UInt64(clamping: milliseconds)))
         return String(text.dropLast().map { $0 == "T" ? " " : $0 }) + " UTC"
     }
 

@@ -3,6 +3,7 @@ import AuditTrail
 import Encryption
 import Glibc
 import KeyFiles
+import Primitives
 
 /// What `warbler audit verify --witness` does, on files, with lines as an administrator's acts make them.
 func measureAudit(seconds: Double, in folder: String) throws {
@@ -19,7 +20,7 @@ func measureAudit(seconds: Double, in folder: String) throws {
     let details = AuditDetail.change(from: "open", to: "locked")
     let lines = (0..<UInt64(seconds * 50_000)).map {
         AuditLine(
-            time: $0,
+            time: WallTime(milliseconds: $0),
             action: "user.lock",
             outcome: "succeeded",
             details: details,

@@ -1,15 +1,17 @@
 import Homeserver
 import Keyspace
+import MatrixModel
 import MultiRaft
 import Primitives
 import Projections
 import Synchronization
+import TestLiterals
 import Testing
 
 private let rooms = PartitionID(1)
 private let accounts = PartitionID(2)
-private let alice = "@alice:t"
-private let room = "!r:t"
+private let alice: UserID = "@alice:t"
+private let room: RoomID = "!r:t"
 
 @Suite("Change feed")
 struct ChangeFeedTests {
@@ -42,7 +44,7 @@ struct ChangeFeedTests {
 
     private func position(_ index: UInt64) -> StreamPosition { StreamPosition(LogIndex(index), 0) }
 
-    private func say(_ index: UInt64, in room: String = room) {
+    private func say(_ index: UInt64, in room: RoomID = room) {
         feed.publish(
             [.room(roomID: room, position: position(index))],
             partition: rooms,
@@ -51,7 +53,7 @@ struct ChangeFeedTests {
     }
 
     /// A subscription that follows rooms, and its serial.
-    private func listen(_ user: String = alice, in names: [String] = [room]) -> FeedListening {
+    private func listen(_ user: UserID = alice, in names: [RoomID] = [room]) -> FeedListening {
         let first = feed.listen(userID: user, account: accounts, now: 0)
         if first.isNew { feed.follow(first.subscription, rooms: names) }
         return feed.listen(userID: user, account: accounts, now: 0)
@@ -157,7 +159,7 @@ struct ChangeFeedTests {
 
     @Test("Where people follow more rooms than it remembers, it seldom looks for some to forget")
     func manyFollowed() {
-        let followed = (0...ChangeFeed.roomsMax).map { "!\($0):t" }
+        let followed = (0...ChangeFeed.roomsMax).map { number -> RoomID in "!\(number):t" }
         _ = listen(in: followed)
         say(11, in: followed[0])
         say(12, in: "!unfollowed:t")
@@ -217,7 +219,7 @@ struct ChangeFeedTests {
     func activity() {
         func activity(
             _ index: UInt64,
-            _ name: String = room,
+            _ name: RoomID = room,
             in partition: PartitionID = rooms
         ) -> FeedActivity {
             feed.activity(of: [(name, partition, LogIndex(index))])[0]
@@ -256,7 +258,7 @@ struct ChangeFeedTests {
     private func typingNews(
         _ known: [UInt64],
         roomsMax: Int = 64,
-        now: UInt64
+        now: WallTime
     ) -> TypingNews {
         feed.typingNews(listen().subscription, known: known, roomsMax: roomsMax, now: now)
     }
@@ -287,17 +289,22 @@ struct ChangeFeedTests {
 
     @Test("Nobody types for hours because the machine's time was set back")
     func typingSetBack() {
-        let ahead: UInt64 = 7_200_000
-        feed.setTyping(roomID: room, userID: "@bob:t", until: ahead + 30_000, now: ahead)
-        #expect(feed.typing(in: room, now: ahead + 1) == ["@bob:t"])
-        let begun = typingNews([], now: ahead + 1)
+        let ahead: WallTime = 7_200_000
+        feed.setTyping(
+            roomID: room,
+            userID: "@bob:t",
+            until: ahead.adding(milliseconds: 30_000),
+            now: ahead
+        )
+        #expect(feed.typing(in: room, now: ahead.adding(milliseconds: 1)) == ["@bob:t"])
+        let begun = typingNews([], now: ahead.adding(milliseconds: 1))
         #expect(feed.typing(in: room, now: 1_000) == [])
         #expect(typingNews(begun.known, now: 1_000).rooms.map(\.userIDs) == [[]])
     }
 
     @Test("Nobody is told of more typing than they can say again, and of every end")
     func muchTyping() {
-        let rooms = (0..<3).map { "!r\($0):t" }
+        let rooms = (0..<3).map { number -> RoomID in "!r\(number):t" }
         feed.follow(listen().subscription, rooms: rooms)
         for room in rooms { feed.setTyping(roomID: room, userID: "@bob:t", until: 100, now: 0) }
         let begun = typingNews([], roomsMax: 2, now: 0)
@@ -315,7 +322,7 @@ struct ChangeFeedTests {
         let gone = listen()
         let kept = listen("@bob:t")
         #expect(wait(kept, "bob") != nil)
-        feed.sweep(now: ChangeFeed.idleLimit + 30_001)
+        feed.sweep(now: WallTime(milliseconds: ChangeFeed.idleLimit + 30_001))
         #expect(feed.statistics.subscriptions == 1)
         #expect(wait(gone) == nil)
         say(11)
@@ -349,7 +356,7 @@ struct ChangeFeedTests {
         "Since when a room stands as it does is known up to where it was published, or not at all"
     )
     func standing() {
-        func standing(_ index: UInt64, of room: String = room) -> [LogIndex]? {
+        func standing(_ index: UInt64, of room: RoomID = room) -> [LogIndex]? {
             feed.standing(of: room, in: rooms, asOf: LogIndex(index)).map {
                 [$0.lastEvent, $0.lastRedaction]
             }

@@ -4,17 +4,18 @@ import MatrixModel
 import Partitions
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 import MultiRaft
 
 @Suite("Aliases reserved and confirmed")
 struct AliasTests {
-    private let alias = "#tea:test.example"
-    private let anna = "@anna:test.example"
-    private let ben = "@ben:test.example"
-    private let annasRoom = "!annas:test.example"
-    private let bensRoom = "!bens:test.example"
+    private let alias: RoomAlias = "#tea:test.example"
+    private let anna: UserID = "@anna:test.example"
+    private let ben: UserID = "@ben:test.example"
+    private let annasRoom: RoomID = "!annas:test.example"
+    private let bensRoom: RoomID = "!bens:test.example"
 
     /// Answers, and settles the turn.
     private func run(
@@ -37,8 +38,8 @@ struct AliasTests {
     }
 
     private func reserve(
-        _ room: String,
-        by user: String,
+        _ room: RoomID,
+        by user: UserID,
         _ number: UInt64,
         in world: inout TurnWorld
     ) throws {
@@ -55,8 +56,8 @@ struct AliasTests {
 
     /// As the outbox of the room's partition delivers it.
     private func confirm(
-        _ room: String,
-        by user: String,
+        _ room: RoomID,
+        by user: UserID,
         from source: UInt16,
         _ number: UInt64,
         in world: inout TurnWorld
@@ -85,7 +86,7 @@ struct AliasTests {
         )
     }
 
-    private func owner(in world: TurnWorld) throws -> (room: String, isConfirmed: Bool)? {
+    private func owner(in world: TurnWorld) throws -> (room: RoomID, isConfirmed: Bool)? {
         try StateReader(.first(of: TurnWorld.partition), world.memory.state).alias(alias)
             .map { ($0.roomID, $0.isConfirmed) }
     }
@@ -94,7 +95,7 @@ struct AliasTests {
     func lateAfterOwner() throws {
         var world = try TurnWorld()
         try reserve(annasRoom, by: anna, 1, in: &world)
-        world.wall += 61_000
+        world.wall = world.wall.adding(milliseconds: 61_000)
         try reserve(bensRoom, by: ben, 2, in: &world)
         try confirm(bensRoom, by: ben, from: 2, 3, in: &world)
         try confirm(annasRoom, by: anna, from: 3, 4, in: &world)
@@ -106,7 +107,7 @@ struct AliasTests {
     func lateAfterReservation() throws {
         var world = try TurnWorld()
         try reserve(annasRoom, by: anna, 1, in: &world)
-        world.wall += 61_000
+        world.wall = world.wall.adding(milliseconds: 61_000)
         try reserve(bensRoom, by: ben, 2, in: &world)
         try confirm(annasRoom, by: anna, from: 3, 3, in: &world)
         #expect(try #require(try owner(in: world)) == (bensRoom, false))
@@ -118,7 +119,7 @@ struct AliasTests {
     func lateAndFree() throws {
         var world = try TurnWorld()
         try reserve(annasRoom, by: anna, 1, in: &world)
-        world.wall += 61_000
+        world.wall = world.wall.adding(milliseconds: 61_000)
         try confirm(annasRoom, by: anna, from: 3, 2, in: &world)
         #expect(try #require(try owner(in: world)) == (annasRoom, true))
         // Delivered once more under another number: the same owner.

@@ -5,6 +5,7 @@ import MessageLog
 import Partitions
 import Primitives
 import Raft
+import TestLiterals
 import Testing
 
 import MultiRaft
@@ -15,8 +16,8 @@ struct ClockTests {
     @Test("A clock more than 500 ms ahead of local time is not taken over")
     func rule() {
         let clock = HybridClock(last: HybridTimestamp(milliseconds: 1_000))
-        func admits(_ milliseconds: UInt64, at wall: UInt64) -> Bool {
-            clock.admits(HybridTimestamp(milliseconds: milliseconds), wallMilliseconds: wall)
+        func admits(_ milliseconds: UInt64, at wall: WallTime) -> Bool {
+            clock.admits(HybridTimestamp(milliseconds: milliseconds), now: wall)
         }
         #expect(admits(1_500, at: 1_000) && !admits(1_501, at: 1_000))
         #expect(admits(10, at: 1_000), "behind is no harm")
@@ -27,7 +28,7 @@ struct ClockTests {
     @Test("A new leader records above every clock floor that its voters handed it")
     func handedFloors() throws {
         var world = try TurnWorld(voters: [1, 2, 3])
-        let floor = HybridTimestamp(milliseconds: world.wall + 400)
+        let floor = HybridTimestamp(world.wall.adding(milliseconds: 400))
         #expect(try world.campaign(floor: floor) == [])
         #expect(world.replica?.isReady == true)
         _ = try world.run([TurnWorld.receipt(1, token: 1)])
@@ -38,7 +39,7 @@ struct ClockTests {
     @Test("A vote from a node whose time is far ahead does not count, and the node is named")
     func floorAhead() throws {
         var world = try TurnWorld(voters: [1, 2, 3])
-        let floor = HybridTimestamp(milliseconds: world.wall + 5_000)
+        let floor = HybridTimestamp(world.wall.adding(milliseconds: 5_000))
         let refused = try world.campaign(floor: floor)
         #expect(world.replica?.raft.isLeader == false)
         #expect(Set(refused.map(\.replica)) == [ReplicaID(2), ReplicaID(3)])
@@ -51,7 +52,7 @@ struct ClockTests {
         var append = Message(.append, from: ReplicaID(2), to: ReplicaID(1), term: Term(1))
         let payload = EntryEnvelope.encode(
             retention: .kept,
-            clock: HybridTimestamp(milliseconds: world.wall + 2_000),
+            clock: HybridTimestamp(world.wall.adding(milliseconds: 2_000)),
             body: EntryBody.encode([])
         )
         (append.logTerm, append.index) = (Term(1), LogIndex(1))
@@ -63,7 +64,7 @@ struct ClockTests {
         let refused = try world.run([.message(TurnWorld.partition, append)])
         #expect(refused.refusedClocks.map(\.replica) == [ReplicaID(2)])
         #expect(refused.log == nil && refused.messages.isEmpty)
-        world.wall += 1_500
+        world.wall = world.wall.adding(milliseconds: 1_500)
         let taken = try world.run([.message(TurnWorld.partition, append)])
         #expect(taken.refusedClocks.isEmpty && taken.log?.entries == 2)
     }
@@ -74,8 +75,8 @@ struct ClockTests {
         _ = try world.run()
         // By a client who had seen the newest record of another partition. Nothing was recorded in
         // this one for long, so its own clock knows nothing of that time.
-        let append = try world.append(HybridTimestamp(milliseconds: world.wall + 100))
-        world.wall -= 3_600_000
+        let append = try world.append(HybridTimestamp(world.wall.adding(milliseconds: 100)))
+        world.wall = world.wall.subtracting(milliseconds: 3_600_000)
         let output = try world.run([.message(TurnWorld.partition, append)])
         #expect(output.refusedClocks.isEmpty && output.log?.entries == 1)
     }
@@ -83,7 +84,7 @@ struct ClockTests {
     @Test("What is committed is taken however far ahead its clock: who refused it could not follow")
     func committedAhead() throws {
         var world = try TurnWorld(voters: [1, 2, 3])
-        var append = try world.append(HybridTimestamp(milliseconds: world.wall + 3_600_000))
+        var append = try world.append(HybridTimestamp(world.wall.adding(milliseconds: 3_600_000)))
         let refused = try world.run([.message(TurnWorld.partition, append)])
         #expect(refused.refusedClocks.map(\.replica) == [ReplicaID(2)] && refused.log == nil)
         append.commit = try #require(append.entries.last).index
@@ -108,10 +109,10 @@ struct ClockTests {
         let first = try vote(in: 5)
         let stored = try ClockFloor.stored(in: world.memory.log)
         #expect(first == stored)
-        #expect(stored > .zero && stored.milliseconds <= world.wall)
+        #expect(stored > .zero && stored.wallTime <= world.wall)
         // Once a second is enough, however much is written.
         #expect(try vote(in: 6) == stored)
-        world.wall += 1_000
+        world.wall = world.wall.adding(milliseconds: 1_000)
         let later = try vote(in: 7)
         #expect(try ClockFloor.stored(in: world.memory.log) == later)
         #expect(try #require(later) > stored)
@@ -120,7 +121,7 @@ struct ClockTests {
     @Test("What follows from something seen is recorded after it, even where time went back")
     func commands() throws {
         var world = try TurnWorld()
-        let seen = HybridTimestamp(milliseconds: world.wall + 60_000, counter: 7)
+        let seen = HybridTimestamp(world.wall.adding(milliseconds: 60_000), counter: 7)
         guard
             case .receipts(let partition, let set, _, let token) = TurnWorld.receipt(1, token: 1)
         else {

@@ -4,6 +4,7 @@ import MultiRaft
 import Partitions
 import Primitives
 import Raft
+import TestLiterals
 import Testing
 
 @Suite("Damaged records that others have")

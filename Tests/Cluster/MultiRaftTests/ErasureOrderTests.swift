@@ -52,7 +52,7 @@ struct ErasureOrderTests {
         _ census: RingCensus
     ) -> KeyErasure.Action {
         var erasure = KeyErasure()
-        return erasure.next(KeyErasure.Situation(rows, ring, census, leads: true, now: 0))
+        return erasure.next(KeyErasure.Situation(rows, ring, census, leads: true, now: .zero))
     }
 
     private func begun(_ ring: ClusterRing) -> ClusterRing {
@@ -64,7 +64,7 @@ struct ErasureOrderTests {
         var erasure = KeyErasure()
         var rows = destroyed(under: 1)
         var rings = [first, try joined(first), try joined(first)]
-        var now: UInt64 = 1
+        var now = MonotonicTime(nanoseconds: 1)
         func next(leads: Bool = true, restated: UInt32 = 0) -> KeyErasure.Action {
             let census = census(rings, restated: restated)
             return erasure.next(
@@ -85,9 +85,9 @@ struct ErasureOrderTests {
         // What follows is each node's own, whoever leads.
         rows = restated(under: 2)
         #expect(next() == .awaitMembers(voters), "others still need the records before it")
-        now += KeyErasure.patience - 1
-        #expect(next() == .awaitMembers(voters) && erasure.due == now + 1)
-        now += 1
+        now = now.adding(nanoseconds: KeyErasure.patience - 1)
+        #expect(next() == .awaitMembers(voters) && erasure.due == now.adding(nanoseconds: 1))
+        now = now.adding(nanoseconds: 1)
         #expect(next() == .trimLog(through: LogIndex(6)), "nobody is waited for that long")
         #expect(erasure.due == nil, "it would be asked again and again")
         #expect(next(leads: false, restated: 2) == .trimLog(through: LogIndex(6)))

@@ -7,6 +7,7 @@ import Partitions
 import Primitives
 import Projections
 import Raft
+import TestLiterals
 import Testing
 
 import MultiRaft
@@ -19,7 +20,7 @@ struct FaultTests {
         let memory: MemoryNode
         let alice: Member
         let history: UInt64
-        var rooms: [PartitionID: String] = [:]
+        var rooms: [PartitionID: RoomID] = [:]
         let map = PartitionMap(count: 4)
 
         init() async throws {

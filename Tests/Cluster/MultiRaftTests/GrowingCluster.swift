@@ -2,6 +2,7 @@ import Encryption
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import MessageLog
 import MultiRaft
 import Partitions
@@ -9,6 +10,7 @@ import Primitives
 import Projections
 import Raft
 import Synchronization
+import TestLiterals
 import Testing
 
 /// Production nodes in one thread, with a network that loses what is sent to a machine that is off.
@@ -53,6 +55,8 @@ final class GrowingCluster {
                 (0..<count).map { _ in UInt8(truncatingIfNeeded: chance.next()) }
             }
         }
+
+        var now: MonotonicTime { MonotonicTime(nanoseconds: nanoseconds.load(ordering: .relaxed)) }
     }
 
     let partitions = 2
@@ -92,9 +96,9 @@ final class GrowingCluster {
             ring: ring,
             entropy: { [world] in world.random($0) },
             time: NodeTime(
-                monotonic: { [world] in world.nanoseconds.load(ordering: .relaxed) },
+                monotonic: { [world] in world.now },
                 wall: { [world] in
-                    1_700_000_000_000 + world.nanoseconds.load(ordering: .relaxed) / 1_000_000
+                    WallTime(milliseconds: 1_700_000_000_000 + world.now.milliseconds)
                 }
             ),
             writeMark: { _ in },
@@ -281,7 +285,7 @@ final class GrowingCluster {
     }
 
     /// Writes something into every partition.
-    func write(_ name: String) throws {
+    func write(_ name: RoomAlias) throws {
         for partition in all {
             let alias = ReserveAlias(alias: name, roomID: "!r", creator: "@a", confirm: true)
             try perform(.reserveAlias(alias), in: partition)
@@ -289,7 +293,7 @@ final class GrowingCluster {
     }
 
     /// Whether a node's rows have what was written.
-    func holds(_ name: String, at number: UInt32) throws -> Bool {
+    func holds(_ name: RoomAlias, at number: UInt32) throws -> Bool {
         guard let node = machines[NodeID(number)]?.node?.node else { return false }
         let view = node.view()
         return try all.allSatisfy {

@@ -1,3 +1,4 @@
+import Primitives
 import Synchronization
 import Testing
 import Threads
@@ -28,7 +29,7 @@ struct InboxTests {
             while inbox.take(into: &batch, until: nil, lends: true) { work(on: &batch) }
         }
 
-        func bring(_ item: Int, due: UInt64? = nil) -> Bool {
+        func bring(_ item: Int, due: MonotonicTime? = nil) -> Bool {
             guard inbox.putOrBorrow(item) == .borrowed else { return false }
             var batch = [item]
             work(on: &batch)
@@ -82,7 +83,7 @@ struct InboxTests {
         }
         owner.start()
         // It has to be asleep first.
-        while !desk.bring(1, due: 0) {}
+        while !desk.bring(1, due: .zero) {}
         hasWoken.wait()
         owner.join()
     }

@@ -10,6 +10,7 @@ import Primitives
 import Projections
 import Raft
 import Synchronization
+import TestLiterals
 import Testing
 
 import MultiRaft
@@ -152,7 +153,7 @@ extension RingLoop {
 }
 
 extension Node where Store == MemoryKeyValueStore {
-    func roomKey(_ room: String) throws -> UInt64 {
+    func roomKey(_ room: RoomID) throws -> UInt64 {
         let reader = view().reader(map.partition(of: room))
         return try #require(try reader.room(room)).keyID
     }

@@ -3,11 +3,13 @@ import Foundation
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import MessageLog
 import Partitions
 import Primitives
 import Projections
 import RocksKeyValue
+import TestLiterals
 import Testing
 
 import MultiRaft
@@ -53,7 +55,7 @@ struct LayoutTests {
     private func fill<Store>(
         _ home: Home<Store>,
         _ layout: RowLayout
-    ) async throws -> (room: String, timeline: [StoredEvent]) {
+    ) async throws -> (room: RoomID, timeline: [StoredEvent]) {
         let node = try home.start(layout)
         defer { node.stop() }
         let alice = try await node.createAccount("@alice:test.example")

@@ -7,6 +7,7 @@ import Partitions
 import Primitives
 import Projections
 import Raft
+import TestLiterals
 import Testing
 
 @Suite("A replica's life")

@@ -1,10 +1,12 @@
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import MessageLog
 import Partitions
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 import MultiRaft
@@ -12,7 +14,7 @@ import MultiRaft
 @Suite("A node whose log lost records")
 struct LossTests {
     /// A stopped node after a conversation, and its room.
-    private func prepared() async throws -> (MemoryNode, Member, String) {
+    private func prepared() async throws -> (MemoryNode, Member, RoomID) {
         let memory = MemoryNode()
         let node = try memory.start()
         let alice = try await node.createAccount("@alice:test.example")
@@ -75,7 +77,7 @@ struct LossTests {
             found,
             promised: recovery.mark?.expectation(for: partition),
             identity: try recovery.identity(of: partition),
-            wallMilliseconds: 2_000_000_000_000
+            now: 2_000_000_000_000
         ) { try memory.log.write($0, sync: true) }
         memory.mark.keep([log.markEntry])
         return found
@@ -88,7 +90,7 @@ struct LossTests {
         var number = 0
         while accounts.count < node.map.count {
             number += 1
-            let name = "@new\(number):test.example"
+            let name: UserID = "@new\(number):test.example"
             let partition = node.map.partition(of: name)
             guard accounts.insert(partition).inserted else { continue }
             let member = try await node.createAccount(name)
@@ -199,7 +201,7 @@ struct LossTests {
         let partition = node.map.partition(of: "@alice:test.example")
         var used: Set<UInt64> = []
         for name in ["alice"] + (0..<40).map({ "other\($0)" }) {
-            let user = "@\(name):test.example"
+            let user: UserID = "@\(name):test.example"
             guard node.map.partition(of: user) == partition else { continue }
             used.insert(try await node.createAccount(user).keyID)
         }
@@ -215,7 +217,7 @@ struct LossTests {
             var found = 0
             while found < 2 {
                 number += 1
-                let user = "@new\(number):test.example"
+                let user: UserID = "@new\(number):test.example"
                 guard node.map.partition(of: user) == partition else { continue }
                 let member = try await node.createAccount(user)
                 #expect(used.contains(member.keyID) == false, "lost from record \(first) on")

@@ -4,6 +4,7 @@ import MultiRaft
 import Partitions
 import Primitives
 import Raft
+import TestLiterals
 import Testing
 
 /// What the simulator found about members that change, and what was reasoned out before it could.

@@ -9,6 +9,7 @@ import Partitions
 import Primitives
 import Projections
 import Synchronization
+import TestLiterals
 import Testing
 
 import MultiRaft
@@ -134,7 +135,7 @@ extension Node {
         )
     }
 
-    func createAccount(_ user: String) async throws -> Member {
+    func createAccount(_ user: UserID) async throws -> Member {
         let partition = map.partition(of: user)
         let outcome = await run(
             .createAccount(
@@ -152,17 +153,17 @@ extension Node {
             throw NodeError.stopped
         }
         let account = try #require(try view().reader(partition).account(user))
-        return Member(userID: user, keyID: account.keyID, displayName: user, avatarURL: nil)
+        return Member(userID: user, keyID: account.keyID, displayName: user.raw, avatarURL: nil)
     }
 
     func createRoom(
         by creator: Member,
         version: RoomVersion = .v11
-    ) async throws -> String {
+    ) async throws -> RoomID {
         var partition = PartitionID(1)
-        var roomID: String?
+        var roomID: RoomID?
         if !version.roomIDIsCreateHash {
-            let id = "!room\(random(4).map(String.init).joined()):test.example"
+            let id: RoomID = "!room\(random(4).map(String.init).joined()):test.example"
             roomID = id
             partition = map.partition(of: id)
         }
@@ -182,7 +183,7 @@ extension Node {
                         ),
                         EventIntent(
                             type: "m.room.member",
-                            stateKey: creator.userID,
+                            stateKey: ByteString(creator.userID),
                             content: Array(join.utf8),
                             subject: creator
                         ),
@@ -209,7 +210,7 @@ extension Node {
     func send(
         _ text: String,
         by member: Member,
-        in room: String,
+        in room: RoomID,
         id: CommandID? = nil
     ) async
         -> CommandOutcome
@@ -233,7 +234,7 @@ extension Node {
         )
     }
 
-    func timeline(of room: String) throws -> [StoredEvent] {
+    func timeline(of room: RoomID) throws -> [StoredEvent] {
         let reader = view().reader(map.partition(of: room))
         let row = try #require(try reader.room(room))
         var events: [StoredEvent] = []
@@ -257,7 +258,7 @@ struct NodeTests {
         defer { node.stop() }
         let alice = try await node.createAccount("@alice:test.example")
         let room = try await node.createRoom(by: alice, version: version)
-        var ids: [String] = []
+        var ids: [EventID] = []
         for number in 0..<20 {
             guard
                 case .answered(.event(let id), _) = await node.send(

@@ -2,6 +2,7 @@ import MessageLog
 import MultiRaft
 import Partitions
 import Primitives
+import TestLiterals
 import Testing
 
 /// Of two nodes, one votes. Nobody else can take its replicas in, so it must not wait for that.

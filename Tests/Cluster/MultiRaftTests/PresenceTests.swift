@@ -3,22 +3,23 @@ import MultiRaft
 import Partitions
 import Primitives
 import Synchronization
+import TestLiterals
 import Testing
 
 /// What the nodes of a cluster keep in memory of who is there. A second passes with each turn, and letters arrive
 /// between two, unless they are lost.
 private final class Town: Sendable {
-    private let clock = Mutex<UInt64>(1_700_000_000_000)
+    private let clock = Mutex<WallTime>(1_700_000_000_000)
     private let post = Mutex<[(to: NodeID, letter: PeerPresence)]>([])
     private let boards = Mutex<[NodeID: PresenceBoard]>([:])
     private let lives = Mutex<UInt32>(0)
-    private let homes = Mutex<[String: [String]]>([:])
+    private let homes = Mutex<[UserID: [RoomID]]>([:])
     /// Nodes from which nothing arrives.
     let mute = Mutex<Set<NodeID>>([])
     let peopleSaid = Mutex<Int>(0)
-    let rung = Mutex<[String]>([])
+    let rung = Mutex<[UserID]>([])
 
-    init(nodes: UInt32, rooms: [String: [String]]) {
+    init(nodes: UInt32, rooms: [UserID: [RoomID]]) {
         homes.withLock { $0 = rooms }
         for node in 1...nodes { start(NodeID(node)) }
         pass(seconds: 3)
@@ -50,14 +51,14 @@ private final class Town: Sendable {
 
     func end(_ node: NodeID) { _ = boards.withLock { $0.removeValue(forKey: node) } }
 
-    func enter(_ user: String, _ room: String) {
+    func enter(_ user: UserID, _ room: RoomID) {
         homes.withLock { $0[user, default: []].append(room) }
         for board in boards.withLock({ Array($0.values) }) { board.noteRooms(of: user) }
     }
 
-    func rooms(of user: String) -> [String] { homes.withLock { $0[user] ?? [] } }
+    func rooms(of user: UserID) -> [RoomID] { homes.withLock { $0[user] ?? [] } }
 
-    private func acquaintances(of user: String) -> [String] {
+    private func acquaintances(of user: UserID) -> [UserID] {
         let mine = Set(rooms(of: user))
         return homes.withLock { $0.filter { !mine.isDisjoint(with: $0.value) }.map(\.key) }
     }
@@ -65,7 +66,7 @@ private final class Town: Sendable {
     /// - Parameter keep: done each second before the nodes' turns, as clients do that ask again and again.
     func pass(seconds: Int, _ keep: () -> Void = {}) {
         for _ in 0..<seconds {
-            clock.withLock { $0 += 1_000 }
+            clock.withLock { $0 = $0.adding(milliseconds: 1_000) }
             keep()
             for (_, board) in boards.withLock({ $0.sorted { $0.key < $1.key } }) {
                 let woken = board.turn(rooms: rooms, acquaintances: acquaintances)
@@ -85,24 +86,25 @@ private final class Town: Sendable {
 
 /// A client that remembers what it was told, and its place.
 private struct Reader {
-    let name: String
+    let name: UserID
     var place: PresenceMark?
-    var told: [String: Presence] = [:]
-    var status: [String: String] = [:]
+    var told: [UserID: Presence] = [:]
+    var status: [UserID: String] = [:]
     var newsCount = 0
 
-    init(_ name: String) { self.name = name }
+    init(_ name: UserID) { self.name = name }
 
     /// - Returns: Whether there was something that it had waited for.
     @discardableResult
-    mutating func look(_ town: Town, at node: UInt32, newRooms: [String] = []) -> Bool {
+    mutating func look(_ town: Town, at node: UInt32, newRooms: [RoomID] = []) -> Bool {
         let news = town[node].news(for: name, since: place, newRooms: newRooms) {
             town.rooms(of: name)
         }
         place = news.place
         for person in news.people {
-            told[person.userID] = person.presence
-            status[person.userID] = person.status
+            let user = UserID(trusted: person.userID)
+            told[user] = person.presence
+            status[user] = person.status
         }
         newsCount += news.isNews ? 1 : 0
         return news.isNews
@@ -111,7 +113,9 @@ private struct Reader {
 
 @Suite("Presence")
 struct PresenceTests {
-    private static let rooms = ["anna": ["hall"], "bert": ["hall", "attic"], "carl": ["shed"]]
+    private static let rooms: [UserID: [RoomID]] = [
+        "anna": ["hall"], "bert": ["hall", "attic"], "carl": ["shed"],
+    ]
 
     private func town(nodes: UInt32 = 3) -> Town { Town(nodes: nodes, rooms: Self.rooms) }
 
@@ -229,7 +233,7 @@ struct PresenceTests {
         var (bert, dora) = (Reader("bert"), Reader("dora"))
         town.enter("dora", "hall")
         town.enter("emil", "hall")
-        for user in ["anna", "dora"] {
+        for user in ["anna", "dora"] as [UserID] {
             town[1].sync(user, "1", saying: .online, waiting: 3_600_000)
         }
         town[2].sync("emil", "E", saying: .online, waiting: 0)
@@ -259,7 +263,9 @@ struct PresenceTests {
         let town = town(nodes: 1)
         var bert = Reader("bert")
         town.enter("dora", "hall")
-        for user in ["anna", "dora"] { town[1].sync(user, "1", saying: nil, waiting: 30_000) }
+        for user in ["anna", "dora"] as [UserID] {
+            town[1].sync(user, "1", saying: nil, waiting: 30_000)
+        }
         town.pass(seconds: 2)
         bert.look(town, at: 1)
         #expect(bert.told == ["anna": .online, "dora": .online])
@@ -307,7 +313,9 @@ struct PresenceTests {
     func newRoom() {
         let town = town()
         var (anna, carl) = (Reader("anna"), Reader("carl"))
-        for user in ["anna", "carl"] { town[1].sync(user, "1", saying: nil, waiting: 600_000) }
+        for user in ["anna", "carl"] as [UserID] {
+            town[1].sync(user, "1", saying: nil, waiting: 600_000)
+        }
         town.pass(seconds: 5)
         anna.look(town, at: 1)
         carl.look(town, at: 1)
@@ -323,7 +331,7 @@ struct PresenceTests {
 
     @Test("Of very many, some are told at a time, and few are woken at once")
     func crowd() {
-        let crowd = (0..<1_200).map { "p\($0)" }
+        let crowd: [UserID] = (0..<1_200).map { "p\($0)" }
         let town = Town(
             nodes: 1,
             rooms: Dictionary(uniqueKeysWithValues: crowd.map { ($0, ["hall"]) })

@@ -4,6 +4,7 @@ import Keyspace
 import Partitions
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 import MultiRaft

@@ -15,7 +15,7 @@ private struct RingWorld {
     var members: [Member] = []
     var letters: [[UInt8]] = []
     var generator: SeededGenerator
-    var now: UInt64 = 1
+    var now = MonotonicTime(nanoseconds: 1)
     static let epochsMax: UInt32 = 12
 
     init(seed: UInt64) throws {
@@ -81,7 +81,7 @@ private struct RingWorld {
     }
 
     mutating func step() throws {
-        now += RingMail.repeatAfter / 8
+        now = now.adding(nanoseconds: RingMail.repeatAfter / 8)
         let one = chance(3)
         if chance(3) == 0 { try lead(one) }
         _ = write(one)
@@ -191,7 +191,7 @@ struct RingCensusTests {
         // Once letters arrive, all are soon alike, and nobody has anything left to say.
         world.letters = []
         for _ in 0..<20 {
-            world.now += RingMail.repeatAfter
+            world.now = world.now.adding(nanoseconds: RingMail.repeatAfter)
             for number in 0..<3 { _ = world.write(number) }
             let letters = world.letters
             world.letters = []

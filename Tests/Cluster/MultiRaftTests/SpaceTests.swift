@@ -2,6 +2,7 @@ import Homeserver
 import MultiRaft
 import Partitions
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Disks that fill up")

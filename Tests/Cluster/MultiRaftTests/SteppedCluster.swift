@@ -29,6 +29,8 @@ final class SteppedCluster {
 
     private final class Clock: Sendable {
         let nanoseconds = Atomic<UInt64>(1_000_000_000)
+
+        var now: MonotonicTime { MonotonicTime(nanoseconds: nanoseconds.load(ordering: .relaxed)) }
     }
     private final class Post: Sendable {
         let letters = Mutex<[Letter]>([])
@@ -97,9 +99,9 @@ final class SteppedCluster {
             ring: company?.ring(id) ?? ring,
             entropy: { randomBytes($0) },
             time: NodeTime(
-                monotonic: { clock.nanoseconds.load(ordering: .relaxed) },
+                monotonic: { clock.now },
                 wall: {
-                    1_700_000_000_000 + clock.nanoseconds.load(ordering: .relaxed) / 1_000_000
+                    WallTime(milliseconds: 1_700_000_000_000 + clock.now.milliseconds)
                 }
             ),
             writeMark: { _ in },
@@ -128,7 +130,7 @@ final class SteppedCluster {
             isBusy = false
             for id in nodes.keys.sorted() {
                 let node = nodes[id]!
-                if node.due <= clock.nanoseconds.load(ordering: .relaxed) {
+                if node.due <= clock.now {
                     try node.pass()
                     isBusy = true
                 }

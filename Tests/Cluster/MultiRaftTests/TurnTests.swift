@@ -9,6 +9,7 @@ import Partitions
 import Primitives
 import Projections
 import Raft
+import TestLiterals
 import Testing
 
 /// One host's turns over one partition, with the disk and the clock in the test's hand.
@@ -21,7 +22,7 @@ struct TurnWorld {
     var turn = HostTurn()
     /// Handed to the disk and not written yet.
     var unwritten: [LogBatch] = []
-    var wall: UInt64 = 1_700_000_000_000
+    var wall: WallTime = 1_700_000_000_000
 
     init(
         voters: [UInt64] = [1],
@@ -30,7 +31,7 @@ struct TurnWorld {
         var log = try MessageLog.recover(Self.partition, from: memory.log, mark: nil).log
         var founding = Founding(
             ClusterID(high: 1, low: 2),
-            clock: HybridTimestamp(milliseconds: wall)
+            clock: HybridTimestamp(wall)
         )
         try founding.begin(&log, voters: voters.map { ReplicaID($0) })
         try memory.log.write(founding.rows, sync: true)
@@ -52,8 +53,8 @@ struct TurnWorld {
 
     /// One turn; its rows are written, its log batch waits for `sync`.
     mutating func run(_ inputs: [HostInput] = []) throws -> HostOutput {
-        wall += 1
-        let output = try turn.run(inputs, wallMilliseconds: wall)
+        wall = wall.adding(milliseconds: 1)
+        let output = try turn.run(inputs, now: wall)
         if let log = output.log { unwritten.append(log) }
         if !output.state.isEmpty { try memory.state.write(output.state, sync: false) }
         return output
@@ -92,7 +93,7 @@ struct TurnWorld {
 
     static func receipt(
         _ user: Int,
-        room: String = "!room:test.example",
+        room: RoomID = "!room:test.example",
         token: UInt64
     ) -> HostInput {
         let receipt = Receipt(
@@ -157,7 +158,9 @@ struct TurnTests {
         var world = try TurnWorld(voters: [1, 2, 3])
         func standings() throws -> [ReplicaPulse.Standing] {
             let ticks = Array(repeating: HostInput.tick, count: Int(HostSettings().pulseTicks))
-            let output = try world.run([.support(NodeSupport(), now: 1)] + ticks)
+            let output = try world.run(
+                [.support(NodeSupport(), now: MonotonicTime(nanoseconds: 1))] + ticks
+            )
             for case .pulse(let pulse) in output.peerMessages.lazy.map(\.message) {
                 return pulse.replicas.map(\.standing)
             }
@@ -186,7 +189,7 @@ struct TurnTests {
             from: NodeID(2),
             number: 1,
             heard: 0,
-            wallMilliseconds: other.wall,
+            wallTime: other.wall,
             floor: .zero,
             replicas: [pulse(.gone, 0), pulse(.follows(.none), 1)]
         )
@@ -237,7 +240,7 @@ struct TurnTests {
     @Test("A burst of receipts in one turn is one record; the last of each user counts")
     func burst() throws {
         var world = try TurnWorld()
-        let room = "!other:test.example"
+        let room: RoomID = "!other:test.example"
         let inputs =
             (1...50).map { TurnWorld.receipt($0, token: UInt64($0)) }
             + (1...50).map { TurnWorld.receipt($0, token: UInt64($0) + 50) }
@@ -329,8 +332,8 @@ struct TurnTests {
             }
         }
         #expect(isServed(try world.run([read])), "the lease holds")
-        var pace = TickPace(startingAt: 0)
-        let missed = pace.ticks(until: 5_000_000_000)
+        var pace = TickPace(startingAt: .zero)
+        let missed = pace.ticks(until: MonotonicTime(nanoseconds: 5_000_000_000))
         #expect(missed == 50)
         let ticks = [HostInput](repeating: .tick, count: missed)
         #expect(!isServed(try world.run(ticks + [read])), "it ran out while nobody looked")
@@ -338,13 +341,19 @@ struct TurnTests {
 
     @Test("Every tick that was missed is told, but not those of a night")
     func ticks() {
-        var pace = TickPace(startingAt: 1_000)
-        #expect(pace.ticks(until: 100_000_999) == 0)
-        #expect(pace.ticks(until: 100_001_000) == 1)
-        #expect(pace.ticks(until: 350_000_000) == 2)
-        #expect(pace.next == 400_001_000, "being late once does not make all that follow late")
-        #expect(pace.ticks(until: 8 * 3_600 * 1_000_000_000) == Int(TickPace.ticksMax))
-        #expect(pace.ticks(until: 8 * 3_600 * 1_000_000_000 + 1) == 0)
+        var pace = TickPace(startingAt: MonotonicTime(nanoseconds: 1_000))
+        func ticks(until nanoseconds: UInt64) -> Int {
+            pace.ticks(until: MonotonicTime(nanoseconds: nanoseconds))
+        }
+        #expect(ticks(until: 100_000_999) == 0)
+        #expect(ticks(until: 100_001_000) == 1)
+        #expect(ticks(until: 350_000_000) == 2)
+        #expect(
+            pace.next.nanoseconds == 400_001_000,
+            "being late once does not make all that follow late"
+        )
+        #expect(ticks(until: 8 * 3_600 * 1_000_000_000) == Int(TickPace.ticksMax))
+        #expect(ticks(until: 8 * 3_600 * 1_000_000_000 + 1) == 0)
     }
 
     @Test("A vote leaves only once the disk has it")
@@ -418,7 +427,7 @@ struct TurnTests {
     func stampsAbove() throws {
         var world = try TurnWorld(voters: [1, 2, 3])
         // As far ahead as is taken from anybody.
-        let ahead = HybridTimestamp(milliseconds: world.wall + 400)
+        let ahead = HybridTimestamp(world.wall.adding(milliseconds: 400))
         var append = Message(.append, from: ReplicaID(2), to: ReplicaID(1), term: Term(2))
         (append.logTerm, append.index) = (Term(1), LogIndex(1))
         let payload = EntryEnvelope.encode(

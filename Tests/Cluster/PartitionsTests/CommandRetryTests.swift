@@ -2,18 +2,17 @@ import Homeserver
 import MatrixModel
 import Partitions
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Sending a command until it is answered")
 struct CommandRetryTests {
-    private static let millisecond: UInt64 = 1_000_000
-
     @Test("An answer or a refusal is the last word, and nobody looks at a clock for it")
     func answered() {
         var retry = CommandRetry(patienceMilliseconds: 10_000)
-        func clock() -> UInt64 {
+        func clock() -> MonotonicTime {
             Issue.record("the clock was read")
-            return 0
+            return .zero
         }
         let answer = retry.step(after: .answered(.event("$e"), LogIndex(4)), now: clock())
         #expect(answer == .answer(.event("$e")))
@@ -24,7 +23,7 @@ struct CommandRetryTests {
     @Test("It is sent again after ever longer pauses until patience ends, and then says why")
     func patience() {
         var retry = CommandRetry(patienceMilliseconds: 10_000)
-        let began: UInt64 = 77
+        let began = MonotonicTime(nanoseconds: 77)
         var now = began
         var pauses: [UInt64] = []
         while true {
@@ -36,18 +35,18 @@ struct CommandRetryTests {
                 break
             }
             pauses.append(pause)
-            now += pause * Self.millisecond
+            now = now.adding(milliseconds: pause)
         }
         #expect(pauses.prefix(8) == [5, 10, 20, 40, 80, 160, 320, 500])
         #expect(pauses.dropFirst(7).allSatisfy { $0 == 500 })
-        #expect(now - began < 10_000 * Self.millisecond)
-        #expect(now - began > 9_000 * Self.millisecond)
+        #expect(now < began.adding(milliseconds: 10_000))
+        #expect(now > began.adding(milliseconds: 9_000))
     }
 
     @Test("Whoever has no patience is told at once")
     func impatient() {
         var retry = CommandRetry(patienceMilliseconds: 1)
-        let step = retry.step(after: .unavailable("no leader"), now: 0)
+        let step = retry.step(after: .unavailable("no leader"), now: .zero)
         #expect(step == .giveUp("no leader"))
     }
 }

@@ -5,6 +5,7 @@ import MatrixModel
 import Partitions
 import Primitives
 import Projections
+import TestLiterals
 
 /// What one node's rows say.
 struct NodeRows {
@@ -15,7 +16,7 @@ struct NodeRows {
         StateReader(.first(of: partition), store)
     }
 
-    func home(of id: String) -> StateReader {
+    func home(of id: some ByteStringRepresentable) -> StateReader {
         reader(map.partition(of: id))
     }
 }
@@ -27,7 +28,7 @@ extension TestHost {
 /// Some users, and what they think of next.
 struct Crowd {
     private var commands: UInt64 = 0
-    private let users = (0..<5).map { "@user\($0):t.example" }
+    private let users: [UserID] = (0..<5).map { "@user\($0):t.example" }
 
     /// Nil where what the user wants makes no sense yet.
     mutating func wish(
@@ -73,7 +74,7 @@ struct Crowd {
             guard let subject = try target ?? self.member(other, node) else { return nil }
             let event = EventIntent(
                 type: "m.room.member",
-                stateKey: subject.userID,
+                stateKey: ByteString(subject.userID),
                 // No two are alike: what is so already would be answered with what made it so.
                 content: Array(
                     #"{"membership":"\#(membership)","n":\#(random.next() >> 12)}"#.utf8
@@ -90,26 +91,26 @@ struct Crowd {
         }
     }
 
-    private func member(_ user: String, _ node: NodeRows) throws -> Member? {
+    private func member(_ user: UserID, _ node: NodeRows) throws -> Member? {
         guard let account = try node.home(of: user).account(user), !account.isDeactivated else {
             return nil
         }
         return Member(userID: user, keyID: account.keyID, displayName: nil, avatarURL: nil)
     }
 
-    private func rooms(_ node: NodeRows) throws -> [String] {
+    private func rooms(_ node: NodeRows) throws -> [RoomID] {
         try node.map.all.flatMap { partition in
             let reader = node.reader(partition)
-            return try reader.named(reader.keys.rooms).map(\.name)
+            return try reader.named(reader.keys.rooms, as: RoomID.self).map(\.name)
         }
     }
 
     /// A public room, where whoever likes may come and go.
     private static func room(by creator: Member, inviting guest: Member?) -> CreateRoom {
-        func event(_ type: String, _ text: String, _ subject: Member? = nil) -> EventIntent {
+        func event(_ type: ByteString, _ text: String, _ subject: Member? = nil) -> EventIntent {
             EventIntent(
                 type: type,
-                stateKey: subject?.userID ?? "",
+                stateKey: subject.map { ByteString($0.userID) } ?? "",
                 content: Array(text.utf8),
                 subject: subject
             )

@@ -121,12 +121,12 @@ struct DeliveryTests {
     }
 
     /// Whether the account knows the latest member event of every room.
-    private func isTold(_ rooms: [String], of user: String, _ host: TestHost) throws -> Bool {
+    private func isTold(_ rooms: [RoomID], of user: UserID, _ host: TestHost) throws -> Bool {
         let home = host.home(of: user)
         return try rooms.allSatisfy { roomID in
             let reader = host.home(of: roomID)
             let room = try #require(try reader.room(roomID))
-            let event = try reader.state("m.room.member", user, in: room)?.event
+            let event = try reader.state("m.room.member", ByteString(user), in: room)?.event
             return try home.membership(user, roomID)?.eventID == event?.eventID
         }
     }
@@ -144,7 +144,7 @@ struct DeliveryTests {
         by creator: Member,
         in partition: PartitionID,
         on host: inout TestHost
-    ) throws -> String {
+    ) throws -> RoomID {
         let outcome = try host.perform(creation(number, by: creator), in: partition)
         guard case .answered(.room(let room), _) = outcome else { throw TestHost.Stuck() }
         return room
@@ -159,7 +159,7 @@ struct DeliveryTests {
             ),
             EventIntent(
                 type: "m.room.member",
-                stateKey: creator.userID,
+                stateKey: ByteString(creator.userID),
                 content: Array(#"{"membership":"join"}"#.utf8),
                 subject: creator
             ),
@@ -176,7 +176,7 @@ struct DeliveryTests {
         return command(number, .createRoom(create))
     }
 
-    private func members(of roomID: String, _ host: TestHost) throws -> Int {
+    private func members(of roomID: RoomID, _ host: TestHost) throws -> Int {
         let reader = host.home(of: roomID)
         let room = try #require(try reader.room(roomID))
         var count = 0

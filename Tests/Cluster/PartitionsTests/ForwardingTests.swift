@@ -2,6 +2,7 @@ import Homeserver
 import MatrixModel
 import Partitions
 import Primitives
+import TestLiterals
 import Testing
 
 /// What nodes say to each other about commands, as `Specs/Reference/Formats/Commands.md` draws it.

@@ -1,6 +1,7 @@
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import MessageLog
 import Partitions
 import Primitives
@@ -70,7 +71,7 @@ struct History {
             var clock = HybridClock()
             for place in copy.logs[partition]!.indices {
                 let now = copy.logs[partition]![place].milliseconds
-                copy.logs[partition]![place].clock = clock.next(wallMilliseconds: now)
+                copy.logs[partition]![place].clock = clock.next(now: WallTime(milliseconds: now))
             }
         }
         return copy
@@ -177,22 +178,24 @@ private struct Cut {
         return waiting
     }
 
-    private func rooms(of partition: PartitionID) throws -> [String] {
+    private func rooms(of partition: PartitionID) throws -> [RoomID] {
         let reader = reader(partition)
-        return try reader.named(reader.keys.rooms).map(\.name)
+        return try reader.named(reader.keys.rooms, as: RoomID.self).map(\.name)
     }
 
     private func look(
-        at roomID: String,
+        at roomID: RoomID,
         _ waiting: [Fact],
         _ flaws: inout Set<History.Flaw>
     ) throws {
         let reader = reader(map.partition(of: roomID))
         guard let room = try reader.room(roomID) else { return }
         if !isKey(room.keyID) { flaws.insert(.sealedUnderNoKey) }
-        var members: [String: String] = [:]
+        var members: [UserID: String] = [:]
         try reader.states(of: room, type: "m.room.member") { placed in
-            members[placed.event.stateKey ?? ""] = membershipWord(placed.event)
+            members[UserID(trusted: placed.event.stateKey?.raw ?? "")] = membershipWord(
+                placed.event
+            )
             return true
         }
         for (user, membership) in members {

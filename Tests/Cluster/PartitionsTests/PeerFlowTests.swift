@@ -6,6 +6,7 @@ import MessageLog
 import Partitions
 import Primitives
 import Raft
+import TestLiterals
 import Testing
 
 /// Work of partitions that lead on different nodes.
@@ -16,7 +17,7 @@ struct PeerFlowTests {
     private static let n1 = NodeID(1)
     private static let rough = TestCluster.Network(lost: 4, doubled: 10, late: 20)
 
-    private func account(_ user: String, _ id: UInt64) -> Command {
+    private func account(_ user: UserID, _ id: UInt64) -> Command {
         Command(
             id: CommandID(high: 3, low: id),
             answerLifetime: Command.mintedLifetime,
@@ -35,7 +36,7 @@ struct PeerFlowTests {
     func oneHop() throws {
         var cluster = try TestCluster(seed: 1)
         try cluster.run { try $0.isSettled() }
-        let user = "@alice:t.example"
+        let user: UserID = "@alice:t.example"
         let home = cluster.map.partition(of: user)
         let found = cluster.leader(of: home)
         let leader = try #require(found)
@@ -61,7 +62,7 @@ struct PeerFlowTests {
     @Test("Who types at one node is heard of at the others, and not again where it came from")
     func typing() throws {
         var cluster = try TestCluster(seed: 3)
-        let room = "!room:t.example"
+        let room: RoomID = "!room:t.example"
         let typing = PeerTyping(roomID: room, userID: "@alice:t.example", milliseconds: 30_000)
         let home = cluster.map.partition(of: room)
         _ = cluster.put(at: Self.n1) { _, _ in .typing(home, typing) }
@@ -74,7 +75,7 @@ struct PeerFlowTests {
     func silence() throws {
         var cluster = try TestCluster(seed: 2)
         try cluster.run { try $0.isSettled() }
-        let user = "@alice:t.example"
+        let user: UserID = "@alice:t.example"
         let home = cluster.map.partition(of: user)
         let found = cluster.leader(of: home)
         let leader = try #require(found)
@@ -180,7 +181,7 @@ private struct Clients {
     private var open: [Wish] = []
     private(set) var answered = 0
     private(set) var flaws: [String] = []
-    private var events: Set<String> = []
+    private var events: Set<EventID> = []
 
     var areDone: Bool { open.isEmpty }
 

@@ -4,6 +4,7 @@ import MatrixModel
 import Partitions
 import Primitives
 import Raft
+import TestLiterals
 import Testing
 
 /// What nodes say to each other, as `Specs/Reference/Formats/PeerMessages.md` draws it.
@@ -100,7 +101,7 @@ struct PeerMessageTests {
                         from: NodeID(3),
                         life: 2,
                         begunMilliseconds: 8,
-                        sentNanoseconds: 5,
+                        sentNanoseconds: MonotonicTime(nanoseconds: 5),
                         nanoseconds: 9,
                         foundFloor: HybridTimestamp(6),
                         floor: HybridTimestamp(7)
@@ -116,7 +117,7 @@ struct PeerMessageTests {
                     SupportAnswer(
                         from: NodeID(3),
                         life: 2,
-                        sentNanoseconds: 5,
+                        sentNanoseconds: MonotonicTime(nanoseconds: 5),
                         nanoseconds: 9,
                         epoch: 4
                     )
@@ -130,7 +131,7 @@ struct PeerMessageTests {
                     from: NodeID(3),
                     number: 5,
                     heard: 4,
-                    wallMilliseconds: 8,
+                    wallTime: 8,
                     floor: HybridTimestamp(6),
                     space: .low,
                     replicas: [replica(.follows(ReplicaID(1))), replica(.leads)]
@@ -192,7 +193,7 @@ struct PeerMessageTests {
                 RecordHeld(
                     index: LogIndex(300),
                     root: .zero,
-                    rowsDifferAt: 5,
+                    firstMismatch: 5,
                     start: .init(number: 2, found: LogIndex(9))
                 )
             ),

@@ -5,6 +5,7 @@ import MatrixModel
 import Partitions
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 /// A core may refuse a proposal at any time. Nothing may be decided on what was lost with it, and
@@ -39,7 +40,7 @@ struct RefusalTests {
     }
 
     private func messages(_ host: TestHost) throws -> [StoredEvent] {
-        let reader = host.home(of: "!room:t.example")
+        let reader = host.home(of: "!room:t.example" as RoomID)
         let room = try #require(try reader.room("!room:t.example"))
         var events: [StoredEvent] = []
         try reader.timeline(of: room, from: .zero, to: .end, reverse: false) {

@@ -6,25 +6,26 @@ import MatrixRules
 import Partitions
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 /// The longest flow across partitions: an alias is reserved, a room begins, its members' accounts
 /// and the alias are told.
 struct RoomCreation {
-    static let alias = "#tea:t.example"
-    static let alice = "@alice:t.example"
-    static let bob = "@bob:t.example"
+    static let alias: RoomAlias = "#tea:t.example"
+    static let alice: UserID = "@alice:t.example"
+    static let bob: UserID = "@bob:t.example"
 
     let version: RoomVersion
     /// Where the room's partition is free to find an ID, it is this one.
     let partition: PartitionID
-    let roomID: String?
+    let roomID: RoomID?
     let reserve: Command
     let create: Command
 
     init(_ version: RoomVersion, on host: TestHost) throws {
         self.version = version
-        let name = "!room:t.example"
+        let name: RoomID = "!room:t.example"
         roomID = version.roomIDIsCreateHash ? nil : name
         partition = version.roomIDIsCreateHash ? host.map.all[1] : host.map.partition(of: name)
         reserve = Command(
@@ -57,7 +58,7 @@ struct RoomCreation {
         )
     }
 
-    static let types = [
+    static let types: [ByteString] = [
         "m.room.create", "m.room.member", "m.room.join_rules", "m.room.name", "m.room.member",
     ]
 
@@ -67,8 +68,8 @@ struct RoomCreation {
         _ bob: Member
     ) -> [EventIntent] {
         func event(
-            _ type: String,
-            _ key: String,
+            _ type: ByteString,
+            _ key: ByteString,
             _ text: String,
             _ of: Member? = nil
         )
@@ -78,14 +79,14 @@ struct RoomCreation {
         }
         return [
             event("m.room.create", "", #"{"room_version":"\#(version.rawValue)"}"#),
-            event("m.room.member", alice.userID, #"{"membership":"join"}"#, alice),
+            event("m.room.member", ByteString(alice.userID), #"{"membership":"join"}"#, alice),
             event("m.room.join_rules", "", #"{"join_rule":"invite"}"#),
             event("m.room.name", "", #"{"name":"Tea"}"#),
-            event("m.room.member", bob.userID, #"{"membership":"invite"}"#, bob),
+            event("m.room.member", ByteString(bob.userID), #"{"membership":"invite"}"#, bob),
         ]
     }
 
-    static func account(_ user: String, on host: inout TestHost) throws {
+    static func account(_ user: UserID, on host: inout TestHost) throws {
         let command = Command(
             id: CommandID(high: 3, low: UInt64(user.utf8.count)),
             answerLifetime: Command.mintedLifetime,
@@ -105,7 +106,7 @@ struct RoomCreation {
         }
     }
 
-    static func member(_ user: String, _ host: TestHost) throws -> Member {
+    static func member(_ user: UserID, _ host: TestHost) throws -> Member {
         let account = try #require(try host.home(of: user).account(user))
         return Member(userID: user, keyID: account.keyID, displayName: nil, avatarURL: nil)
     }
@@ -114,23 +115,23 @@ struct RoomCreation {
 
     /// What readers of all partitions see of the room.
     struct Sight: Equatable {
-        var rooms: [String] = []
-        var types: [String] = []
+        var rooms: [RoomID] = []
+        var types: [ByteString] = []
         var joined: UInt32 = 0
         var invited: UInt32 = 0
-        var published: [String] = []
+        var published: [RoomID] = []
         var memberships: [String] = []
         /// Of events that bob's invitation shows.
-        var stripped: [String] = []
+        var stripped: [ByteString] = []
         /// What the alias points to.
-        var alias: String?
+        var alias: RoomID?
     }
 
     static func sight(_ host: TestHost) throws -> Sight {
         var sight = Sight()
         for partition in host.map.all {
             let reader = host.reader(partition)
-            sight.rooms += try reader.named(reader.keys.rooms).map(\.name)
+            sight.rooms += try reader.named(reader.keys.rooms, as: RoomID.self).map(\.name)
             sight.published += try reader.publicRooms()
         }
         for roomID in sight.rooms {
@@ -159,7 +160,7 @@ struct RoomCreation {
         return sight
     }
 
-    static func complete(_ roomID: String) -> Sight {
+    static func complete(_ roomID: RoomID) -> Sight {
         Sight(
             rooms: [roomID],
             types: types,

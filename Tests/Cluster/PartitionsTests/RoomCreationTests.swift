@@ -20,7 +20,7 @@ struct RoomCreationTests {
     /// How far the client of a flow came.
     private struct Progress {
         var isReserved = false
-        var room: String?
+        var room: RoomID?
         var isFinished = false
     }
 

@@ -170,7 +170,7 @@ struct TestCluster {
         members[place].inputs = []
         let output = try members[place].turn.run(
             inputs,
-            wallMilliseconds: members[place].milliseconds
+            now: WallTime(milliseconds: members[place].milliseconds)
         )
         if let log = output.log {
             try members[place].disks.log.write(log.rows, sync: log.mustSync)

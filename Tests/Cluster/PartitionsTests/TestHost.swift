@@ -156,7 +156,7 @@ struct TestHost {
         let given = inputs
         inputs = []
         passTime()
-        let output = try turn.run(given, wallMilliseconds: milliseconds)
+        let output = try turn.run(given, now: WallTime(milliseconds: milliseconds))
         for mark in output.log?.marks ?? [] { noteTime(of: mark) }
         // The log has a thread of its own: it may be done before the rows are written, or after.
         let logIsFirst = generator.next() % 2 == 0
@@ -284,7 +284,7 @@ struct TestHost {
         StateReader(.first(of: partition), disks.state)
     }
 
-    func home(of id: String) -> StateReader { reader(map.partition(of: id)) }
+    func home(of id: some ByteStringRepresentable) -> StateReader { reader(map.partition(of: id)) }
 
     /// Turns until every message has reached its target and every partition has keys.
     mutating func settle() throws { try run { try $0.isSettled() } }

@@ -3,6 +3,7 @@ import Foundation
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import MessageLog
 import MultiRaft
 import Partitions
@@ -11,6 +12,7 @@ import Primitives
 import Projections
 import RocksKeyValue
 import Synchronization
+import TestLiterals
 import Testing
 import Threads
 
@@ -83,7 +85,7 @@ final class LinkedCluster: Sendable {
     }
 
     private static func write(
-        _ alias: String,
+        _ alias: RoomAlias,
         _ partition: PartitionID,
         _ up: [Node<RocksKeyValueStore>],
         first: Int

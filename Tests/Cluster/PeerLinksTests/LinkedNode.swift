@@ -4,6 +4,7 @@ import PeerLinks
 import Primitives
 import Raft
 import Synchronization
+import TestLiterals
 
 /// One end of the links, with what came in and what happened.
 final class LinkedNode: Sendable {

@@ -2,6 +2,7 @@ import Encryption
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import MessageLog
 import Partitions
 import Primitives
@@ -50,7 +51,7 @@ struct LogStorage: SimulatedStorage {
     var applied: LogIndex { folder.applied?.index ?? .zero }
 
     static func command(_ number: UInt64, bytes: Int) -> [UInt8] {
-        let alias = String(repeating: "a", count: bytes)
+        let alias = RoomAlias(trusted: String(repeating: "a", count: bytes))
         return EntryEnvelope.encode(
             retention: .kept,
             // Later commands have later clocks, whoever leads.

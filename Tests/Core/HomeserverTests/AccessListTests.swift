@@ -1,11 +1,13 @@
 import Homeserver
+import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("From where who may come")
 struct AccessListTests {
     /// Where the clock of a `Leader` begins; each command takes it on by a second.
-    private let start: UInt64 = 1_700_000_000_000
+    private let start: WallTime = 1_700_000_000_000
     private let owners = ListScope(role: .owner)
 
     /// 10.n.0.0/16
@@ -25,7 +27,9 @@ struct AccessListTests {
         at listener: Listener = .admin,
         after seconds: UInt64 = 0
     ) throws -> [UInt8] {
-        let (lists, now) = (try leader.reader.accessLists(), start + seconds * 1_000)
+        let (lists, now) = (
+            try leader.reader.accessLists(), start.adding(milliseconds: seconds * 1_000)
+        )
         return (1...4).filter {
             lists.refusing(address(in: $0), as: role, at: listener, now: now) == nil
         }

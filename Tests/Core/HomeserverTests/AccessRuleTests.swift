@@ -1,13 +1,14 @@
 import Homeserver
 import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
 private let hour: UInt64 = 3_600_000
 /// Where a `Leader`'s clock begins.
-private let start: UInt64 = 1_700_000_000_000
+private let start: WallTime = 1_700_000_000_000
 
-private func holder(_ role: Role, _ name: String = "@a:t") -> RoleHolder {
+private func holder(_ role: Role, _ name: UserID = "@a:t") -> RoleHolder {
     RoleHolder(name, RoleRow(role: role))
 }
 
@@ -73,19 +74,23 @@ struct AccessRuleTests {
     @Test("A clock that is an hour off, the asked node's or the leader's, shortens no wait")
     func clocks() throws {
         var leader = try Leader(seed: 1, of: .control)
-        func run(_ step: AdvanceErasure.Step, _ id: String, at time: UInt64) throws -> Int? {
+        func run(_ step: AdvanceErasure.Step, _ id: String, at time: WallTime) throws -> Int? {
             let command = AdvanceErasure(step, id: id, subject: "!\(id)", by: "@a:t", at: time)
             return try leader.run(.advanceErasure(command)).rejection?.status
         }
-        #expect(try run(.ask, "new", at: start - hour) == nil)
+        #expect(try run(.ask, "new", at: start.subtracting(milliseconds: hour)) == nil)
         #expect(try #require(try leader.reader.erasures().first).row.askedAt > start)
         for (id, age) in [("young", 23 * hour + hour / 2), ("due", 24 * hour), ("old", 169 * hour)]
         {
-            let row = ErasureRow(subject: "!\(id)", asker: "@a:t", askedAt: start - age)
+            let row = ErasureRow(
+                subject: "!\(id)",
+                asker: "@a:t",
+                askedAt: start.subtracting(milliseconds: age)
+            )
             try leader.record([.erasureSet(ErasureSet(id: id, row: row))])
         }
-        #expect(try run(.approve, "young", at: start + hour) == 403)
-        #expect(try run(.approve, "due", at: start - hour) == 403)
+        #expect(try run(.approve, "young", at: start.adding(milliseconds: hour)) == 403)
+        #expect(try run(.approve, "due", at: start.subtracting(milliseconds: hour)) == 403)
         #expect(try run(.approve, "old", at: start) == 404)
         #expect(try run(.approve, "due", at: start) == nil)
         #expect(try run(.cancel, "due", at: start) == 403)
@@ -94,18 +99,20 @@ struct AccessRuleTests {
 
     @Test("Accounts that one person may hold are not two people")
     func puppets() {
-        var rows: [String: RoleRow] = [:]
-        for (user, patron) in [("b", "a"), ("c", "b"), ("d", "a"), ("a", "c")] {
+        var rows: [UserID: RoleRow] = [:]
+        for (user, patron) in [("b", "a"), ("c", "b"), ("d", "a"), ("a", "c")] as [(UserID, UserID)]
+        {
             rows[user, default: RoleRow()].add(patron: patron, at: start)
         }
         rows["e"] = rows["d"]
         rows["x", default: RoleRow()].provider = "ldap"
         rows["y", default: RoleRow()].provider = "company"
-        func areTwo(_ users: String..., after hours: UInt64 = 25) -> Bool {
+        func areTwo(_ users: UserID..., after hours: UInt64 = 25) -> Bool {
             let both = users.map { user in
                 Patronage(of: RoleHolder(user, rows[user] ?? RoleRow())) { rows[$0] ?? RoleRow() }
             }
-            return both[0].doubt(about: both[1], now: start + hours * hour) == nil
+            return both[0].doubt(about: both[1], now: start.adding(milliseconds: hours * hour))
+                == nil
         }
         #expect(areTwo("a", "z") && areTwo("x", "z") && areTwo("d", "e"))
         #expect(!areTwo("z", "z") && !areTwo("a", "d") && !areTwo("d", "b") && !areTwo("x", "y"))

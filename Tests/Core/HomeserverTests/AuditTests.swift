@@ -4,11 +4,12 @@ import Homeserver
 import MatrixModel
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 @Suite("Acts and their lines")
 struct AuditTests {
-    private let anna = "@anna:t.example"
+    private let anna: UserID = "@anna:t.example"
     private let month = MonthKeys(month: 1, names: 50, details: 51)
 
     private func read(_ leaf: [UInt8], without gone: [UInt64] = []) throws -> [String] {
@@ -37,7 +38,7 @@ struct AuditTests {
         var leader = try Leader(withAccount: anna)
         let act = AuditAct(
             "user.lock",
-            actor: "@sam:t",
+            actor: ByteString("@sam:t"),
             role: "owner",
             address: "::1",
             subject: anna
@@ -48,8 +49,8 @@ struct AuditTests {
         let leaf = try #require(try leaves(in: leader.run(command)).first)
         #expect(try leader.reader.account(anna)?.locks == .byAdministrator)
         let (gone, rest) = (AuditLine.erased, ["owner", "active", "locked"])
-        #expect(try read(leaf) == ["@sam:t", "::1", anna] + rest)
-        #expect(try read(leaf, without: [9]) == ["@sam:t", gone, anna] + rest)
+        #expect(try read(leaf) == ["@sam:t", "::1", anna.raw] + rest)
+        #expect(try read(leaf, without: [9]) == ["@sam:t", gone, anna.raw] + rest)
         #expect(try read(leaf, without: [1]) == ["@sam:t", "::1", gone] + rest)
         #expect(try read(leaf, without: [51]) == ["@sam:t", gone, gone] + rest)
         #expect(try read(leaf, without: [50, 51]) == [gone, gone, gone] + rest)
@@ -64,7 +65,7 @@ struct AuditTests {
         )
         let draft = LineDraft(try #require(create.ownAct), month: month)
         let leaf = try #require(try leaves(in: leader.run(.audited(Audited(create, draft)))).first)
-        #expect(try read(leaf).first == anna)
+        #expect(try read(leaf).first == anna.raw)
         #expect(try read(leaf, without: [1]).first == AuditLine.erased)
     }
 
@@ -100,10 +101,11 @@ struct AuditTests {
     @Test("No detail gets older than 90 days, and no name goes before its year")
     func ages() {
         let day: UInt64 = 86_400_000
-        #expect(MonthKeys.month(at: 30 * day) == 1 && MonthKeys.month(at: 60 * day - 1) == 1)
-        #expect(month.expired(at: 120 * day - 1, namesDays: 365) == [])
-        #expect(month.expired(at: 120 * day, namesDays: 365) == [51])
-        #expect(month.expired(at: 425 * day - 1, namesDays: 365) == [51])
-        #expect(month.expired(at: 425 * day, namesDays: 365) == [51, 50])
+        #expect(MonthKeys.month(at: WallTime(milliseconds: 30 * day)) == 1)
+        #expect(MonthKeys.month(at: WallTime(milliseconds: 60 * day - 1)) == 1)
+        #expect(month.expired(at: WallTime(milliseconds: 120 * day - 1), namesDays: 365) == [])
+        #expect(month.expired(at: WallTime(milliseconds: 120 * day), namesDays: 365) == [51])
+        #expect(month.expired(at: WallTime(milliseconds: 425 * day - 1), namesDays: 365) == [51])
+        #expect(month.expired(at: WallTime(milliseconds: 425 * day), namesDays: 365) == [51, 50])
     }
 }

@@ -1,5 +1,7 @@
 import Homeserver
 import MatrixModel
+import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Parts of an event's content")
@@ -20,7 +22,7 @@ struct ContentPartsTests {
         for (type, text) in contents {
             let content = try JSONDocument(parsing: text).root.canonical()
             let parts = ContentParts(
-                type: type,
+                type: ByteString(type),
                 sender: "@a:t",
                 stateKey: "@b:t",
                 content: content,

@@ -1,16 +1,18 @@
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
+private let alice: UserID = "@a:t"
 
 @Suite("Devices that log in")
 struct DeviceTests {
     /// A leader of an account that has these devices, each a second older than the next.
-    private func leader(devices: [String], most: Int = 3) throws -> Leader {
+    private func leader(devices: [DeviceID], most: Int = 3) throws -> Leader {
         var leader = try Leader(seed: 1)
         leader.limits.devices = most
         let account = CreateAccount(
@@ -25,10 +27,10 @@ struct DeviceTests {
     }
 
     private func login(
-        _ device: String,
+        _ device: DeviceID,
         token: UInt8 = 1,
         name: String? = nil,
-        lastSeen: [String: UInt64] = [:]
+        lastSeen: [DeviceID: WallTime] = [:]
     ) -> Command.Action {
         .addDevice(
             AddDevice(
@@ -41,7 +43,7 @@ struct DeviceTests {
         )
     }
 
-    private func devices(_ leader: Leader) throws -> [String] {
+    private func devices(_ leader: Leader) throws -> [DeviceID] {
         try leader.reader.devices(alice).map(\.deviceID)
     }
 
@@ -51,7 +53,7 @@ struct DeviceTests {
         _ = try leader.run(login("D"))
         #expect(try devices(leader) == ["B", "C", "D"])
         #expect(try leader.reader.token(Array("A".utf8) + [1]) == nil)
-        _ = try leader.run(login("E", lastSeen: ["B": .max, "A": .max]))
+        _ = try leader.run(login("E", lastSeen: ["B": .distantFuture, "A": .distantFuture]))
         #expect(try devices(leader) == ["B", "D", "E"])
     }
 
@@ -64,12 +66,12 @@ struct DeviceTests {
         let keys = CrossSigningKeys(master: key("M"), selfSigning: key("S"))
         let set = SetCrossSigningKeys(userID: alice, keys: keys, mayReplace: false)
         _ = try leader.run(.setCrossSigningKeys(set))
-        for device in ["A", "B", "C"] {
-            let upload = UploadKeys(userID: alice, deviceID: device, published: key(device))
+        for device in ["A", "B", "C"] as [DeviceID] {
+            let upload = UploadKeys(userID: alice, deviceID: device, published: key(device.raw))
             _ = try leader.run(.uploadKeys(upload))
             let signature = KeySignature(
                 target: alice,
-                targetID: device,
+                targetID: ByteString(device),
                 keyID: KeySignature.name("S"),
                 signature: "s"
             )
@@ -77,14 +79,14 @@ struct DeviceTests {
                 .addSignatures(AddSignatures(userID: alice, signatures: [signature]))
             )
         }
-        for device in ["D", "E"] { _ = try leader.run(login(device)) }
+        for device in ["D", "E"] as [DeviceID] { _ = try leader.run(login(device)) }
         #expect(try devices(leader) == ["A", "B", "C", "E"])
     }
 
     @Test("A device that nobody holds is not counted, and stays when all others go")
     func dehydrated() throws {
         var leader = try leader(devices: ["B", "C", "D"])
-        func sleep(_ device: String) -> Command.Action {
+        func sleep(_ device: DeviceID) -> Command.Action {
             .setDehydratedDevice(
                 SetDehydratedDevice(
                     userID: alice,

@@ -4,9 +4,10 @@ import Keyspace
 import MatrixModel
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
+private let alice: UserID = "@a:t"
 
 @Suite("What an account keeps for its devices to encrypt with")
 struct EncryptionTests {
@@ -103,7 +104,7 @@ struct EncryptionTests {
         #expect(try leader.run(.setCrossSigningKeys(set)).rejection != nil)
     }
 
-    private func login(_ device: String) -> Command.Action {
+    private func login(_ device: DeviceID) -> Command.Action {
         .addDevice(
             AddDevice(
                 userID: alice,
@@ -118,7 +119,7 @@ struct EncryptionTests {
     func inbox() throws {
         var leader = try Leader(withAccount: alice)
         _ = try leader.run(login("D"))
-        func send(_ count: Int, by sender: String) throws {
+        func send(_ count: Int, by sender: UserID) throws {
             let message = SendToDevice.Message(deviceID: "D", content: Array("{}".utf8))
             let send = SendToDevice(
                 sender: sender,
@@ -155,7 +156,7 @@ struct EncryptionTests {
     }
 
     /// A room tells the account that its user has come in.
-    private func join(_ room: String, _ sequence: UInt64) -> Command.Action {
+    private func join(_ room: RoomID, _ sequence: UInt64) -> Command.Action {
         let joined = MembershipNoted(
             userID: alice,
             roomID: room,
@@ -223,7 +224,7 @@ struct EncryptionTests {
         let space = RowSpace.first(of: PartitionID(1))
         var folder = RowFolder(space: space, store: store)
         let room = RoomCreated(roomID: "!r:t", version: "11", keyID: 1, creator: alice)
-        let users = (0..<10_000).map { "@u\($0):t" }
+        let users: [UserID] = (0..<10_000).map { "@u\($0):t" }
         let changed = users.map {
             Fact.deviceListChanged(DeviceListChanged(userID: $0, roomID: "!r:t"))
         }
@@ -313,7 +314,7 @@ struct EncryptionTests {
         )
         let set = SetCrossSigningKeys(userID: alice, keys: keys, mayReplace: false)
         _ = try leader.run(.setCrossSigningKeys(set))
-        func sign(as name: String) throws -> Leader.Outcome {
+        func sign(as name: ByteString) throws -> Leader.Outcome {
             let signature = KeySignature(
                 target: "@b:t",
                 targetID: "B",

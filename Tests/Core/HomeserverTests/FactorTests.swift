@@ -2,16 +2,17 @@ import Encryption
 import Homeserver
 import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
+private let alice: UserID = "@a:t"
 
 @Suite("What opens an account")
 struct FactorTests {
     /// Where the clock of a `Leader` begins; each command takes it on by a second.
-    private let start: UInt64 = 1_700_000_000_000
+    private let start: WallTime = 1_700_000_000_000
 
-    private func change(_ changes: FactorChange..., device: String? = nil) -> Command.Action {
+    private func change(_ changes: FactorChange..., device: DeviceID? = nil) -> Command.Action {
         let device = device.map {
             AddDevice(userID: alice, deviceID: $0, tokenMAC: Array($0.utf8), displayName: nil)
         }
@@ -63,7 +64,7 @@ struct FactorTests {
         )
         #expect(try leader.run(change(.addPasskey(passkey(1, count: 0)))).rejection?.status == 400)
         func use(_ id: UInt8, _ count: UInt32, _ question: UInt8) throws -> Int? {
-            let question = ExpiringName([question], until: start + 60_000)
+            let question = ExpiringName([question], until: start.adding(milliseconds: 60_000))
             return try leader.run(change(.usePasskey([id], signCount: count, question: question)))
                 .rejection?.status
         }
@@ -86,7 +87,7 @@ struct FactorTests {
             mac: [1],
             name: "bot",
             createdAt: start,
-            expiresAt: start + 8_500
+            expiresAt: start.adding(milliseconds: 8_500)
         )
         _ = try leader.run(change(.addAppPassword(password)))
         _ = try leader.run(change(.useAppPassword([1], device: "BOT"), device: "BOT"))

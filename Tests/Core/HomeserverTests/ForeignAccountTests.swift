@@ -1,8 +1,10 @@
 import Homeserver
 import MatrixModel
+import Primitives
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
+private let alice: UserID = "@a:t"
 
 @Suite("Accounts that people of other systems open")
 struct ForeignAccountTests {
@@ -11,7 +13,7 @@ struct ForeignAccountTests {
     @Test("Of two who claim an account elsewhere for themselves at once, one has it")
     func claimed() throws {
         var leader = try Leader(withAccount: alice)
-        func set(_ user: String?, after basis: String?) throws -> MatrixError? {
+        func set(_ user: UserID?, after basis: UserID?) throws -> MatrixError? {
             try leader.run(.setForeignAccount(SetForeignAccount("n", userID: user, basis: basis)))
                 .rejection
         }
@@ -26,7 +28,7 @@ struct ForeignAccountTests {
     @Test("An account without a password is there with what opens it, or not at all")
     func created() throws {
         var leader = try Leader(withAccount: alice)
-        func create(_ user: String) throws -> MatrixError? {
+        func create(_ user: UserID) throws -> MatrixError? {
             let create = CreateForeignAccount(userID: user, for: identity, displayName: "Ada")
             return try leader.run(.createForeignAccount(create)).rejection
         }

@@ -4,10 +4,11 @@ import Homeserver
 import MatrixModel
 import MatrixRules
 import Primitives
+import TestLiterals
 
-private let alice = "@a:t"
-private let room = "!r:t"
-private let time: UInt64 = 1_700_000_000_000
+private let alice: UserID = "@a:t"
+private let room: RoomID = "!r:t"
+private let time: WallTime = 1_700_000_000_000
 private let empty = Array("{}".utf8)
 private let anna = Member(userID: alice, keyID: 300, displayName: "Anna", avatarURL: nil)
 private let draft = LineDraft(
@@ -45,7 +46,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
                         EventIntent(type: "m.room.create", stateKey: "", content: empty),
                         EventIntent(
                             type: "m.room.member",
-                            stateKey: alice,
+                            stateKey: ByteString(alice),
                             content: empty,
                             subject: anna
                         ),
@@ -88,7 +89,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         GoldenCommand(
             action: .reportContent(
                 ReportContent(
-                    roomID: room,
+                    roomID: ByteString(room),
                     eventID: "$e",
                     userID: alice,
                     userKeyID: 300,
@@ -99,7 +100,12 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .closeReport(
-                CloseReport(roomID: room, eventID: "", userID: alice, index: LogIndex(5))
+                CloseReport(
+                    roomID: ByteString(room),
+                    eventID: nil,
+                    userID: alice,
+                    index: LogIndex(5)
+                )
             ),
             hex: "05010421723a74000440613a740000000000000005"
         ),
@@ -203,7 +209,7 @@ struct GoldenCommand: Sendable, CustomStringConvertible {
         ),
         GoldenCommand(
             action: .setAccountData(
-                SetAccountData(userID: alice, roomID: "", type: "m.direct", content: empty)
+                SetAccountData(userID: alice, roomID: nil, type: "m.direct", content: empty)
             ),
             hex: "1d020440613a7400086d2e646972656374027b7d00"
         ),

@@ -1,6 +1,9 @@
 import Homeserver
+import MatrixModel
+import Primitives
+import TestLiterals
 
-private let time: UInt64 = 1_700_000_000_000
+private let time: WallTime = 1_700_000_000_000
 private let office = Network([10, 1, 0, 0], prefixBits: 16)!
 private let far = Network(
     [0x20, 1, 0x0D, 0xB8] + [UInt8](repeating: 0, count: 12),
@@ -52,4 +55,20 @@ enum GoldenDesks {
             hex: "9a010440613a74020908"
         ),
     ]
+}
+
+extension BackupDrill {
+    static var golden: BackupDrill {
+        BackupDrill(
+            beganAt: 1,
+            milliseconds: 2,
+            moment: 3,
+            records: 4,
+            rows: 5,
+            messages: 6,
+            partitions: 7,
+            left: 8,
+            trouble: "x"
+        )
+    }
 }

@@ -1,5 +1,7 @@
 import Homeserver
+import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Golden facts")

@@ -1,10 +1,12 @@
 import Encryption
 import Homeserver
+import MatrixModel
 import Primitives
+import TestLiterals
 
-private let alice = "@a:t"
-private let room = "!r:t"
-private let time: UInt64 = 1_700_000_000_000
+private let alice: UserID = "@a:t"
+private let room: RoomID = "!r:t"
+private let time: WallTime = 1_700_000_000_000
 
 /// Facts and the bytes that another implementation of `Specs/Reference/Formats/Facts.md` made of them. They
 /// may never change: a new layout is a new version, with golden bytes of its own.
@@ -104,7 +106,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
         GoldenFact(
             fact: .contentReported(
                 ContentReported(
-                    roomID: room,
+                    roomID: ByteString(room),
                     eventID: "$e",
                     userID: alice,
                     reportedAt: time,
@@ -114,7 +116,9 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "15010421723a740224650440613a7480d095ffbc310108"
         ),
         GoldenFact(
-            fact: .reportClosed(ReportClosed(roomID: room, eventID: "$e", userID: alice)),
+            fact: .reportClosed(
+                ReportClosed(roomID: ByteString(room), eventID: "$e", userID: alice)
+            ),
             hex: "16010421723a740224650440613a74"
         ),
     ]
@@ -402,7 +406,7 @@ struct GoldenFact: Sendable, CustomStringConvertible {
                     userID: alice,
                     mediaID: "m",
                     createdAt: time,
-                    until: time + 1,
+                    until: time.adding(milliseconds: 1),
                     expired: ["o"]
                 )
             ),
@@ -589,20 +593,4 @@ struct GoldenFact: Sendable, CustomStringConvertible {
             hex: "50010102030405060708000000000000000980d095ffbc310401022465"
         ),
     ]
-}
-
-extension BackupDrill {
-    static var golden: BackupDrill {
-        BackupDrill(
-            beganAt: 1,
-            milliseconds: 2,
-            moment: 3,
-            records: 4,
-            rows: 5,
-            messages: 6,
-            partitions: 7,
-            left: 8,
-            trouble: "x"
-        )
-    }
 }

@@ -2,12 +2,14 @@ import AuditLog
 import Encryption
 import Homeserver
 import Keyspace
+import MatrixModel
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
-private let time: UInt64 = 1_700_000_000_000
+private let alice: UserID = "@a:t"
+private let time: WallTime = 1_700_000_000_000
 
 extension RoleRow {
     static var golden: RoleRow {
@@ -311,7 +313,11 @@ struct GoldenRowTests {
             Digest([UInt8](repeating: 0xAA, count: 32)), String(repeating: "aa", count: 32)
         )
         try check(
-            MediaRow(userID: alice, createdAt: time, content: .awaited(until: time + 1)),
+            MediaRow(
+                userID: alice,
+                createdAt: time,
+                content: .awaited(until: time.adding(milliseconds: 1))
+            ),
             "010440613a7480d095ffbc31000081d095ffbc31"
         )
         let media = StoredMedia(blob: blob, size: 300, index: LogIndex(5), sealed: [1, 2])

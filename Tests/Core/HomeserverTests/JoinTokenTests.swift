@@ -1,17 +1,18 @@
 import Homeserver
 import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Who joins the cluster")
 struct JoinTokenTests {
     /// Where the clock of a `Leader` begins; each command takes it on by a second.
-    private let start: UInt64 = 1_700_000_000_000
+    private let start: WallTime = 1_700_000_000_000
 
     private func add(
         _ name: String,
         _ hash: UInt8,
-        until expiresAt: UInt64 = 1_700_086_400_000
+        until expiresAt: WallTime = 1_700_086_400_000
     ) -> Command.Action {
         .setJoinToken(
             SetJoinToken(name: name, token: JoinToken(hash: [hash], expiresAt: expiresAt))
@@ -48,7 +49,7 @@ struct JoinTokenTests {
     func refused() throws {
         var leader = try Leader(seed: 1, of: .control)
         #expect(try !run(&leader, admit(1, 7)))
-        #expect(try run(&leader, add("b", 1, until: start + 2_500)))
+        #expect(try run(&leader, add("b", 1, until: start.adding(milliseconds: 2_500))))
         #expect(try !run(&leader, admit(1, 7)))
         #expect(try run(&leader, add("b", 2)))
         #expect(try run(&leader, .setJoinToken(SetJoinToken(name: "b", token: nil))))
@@ -90,11 +91,14 @@ struct JoinTokenTests {
             #expect(try !run(&leader, add(name, 1)))
         }
         for number in 0..<SetJoinToken.openMax {
-            let end = start + UInt64(number == 0 ? 120_000 : 900_000)
+            let end = start.adding(milliseconds: number == 0 ? 120_000 : 900_000)
             #expect(try run(&leader, add("n\(number)", UInt8(number), until: end)))
         }
         #expect(try !run(&leader, add("m", 200)))
-        #expect(try !run(&leader, add("n5", 201, until: start + 3 * 86_400_000)), "for too long")
+        #expect(
+            try !run(&leader, add("n5", 201, until: start.adding(milliseconds: 3 * 86_400_000))),
+            "for too long"
+        )
         #expect(try run(&leader, add("n5", 201)), "in the place of the last one")
         while try !run(&leader, add("m", 200)) {}
         #expect(try leader.reader.joinTokens().count == SetJoinToken.openMax)

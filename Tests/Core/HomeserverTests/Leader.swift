@@ -5,6 +5,7 @@ import Keyspace
 import MatrixModel
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 /// Every key there could be, each a function of its number.
@@ -45,7 +46,7 @@ struct Leader {
     }
 
     /// One with an account, which has a password.
-    init(withAccount user: String) throws {
+    init(withAccount user: UserID) throws {
         try self.init(seed: 1)
         let account = CreateAccount(
             userID: user,
@@ -125,8 +126,8 @@ struct Leader {
             action: action
         )
         let context = DecisionContext(
-            wallMilliseconds: milliseconds,
-            recordMilliseconds: milliseconds,
+            now: WallTime(milliseconds: milliseconds),
+            recordTime: WallTime(milliseconds: milliseconds),
             nextIndex: index.next,
             visible: index
         )
@@ -155,7 +156,7 @@ struct Leader {
     }
 
     /// Makes a room's counts what they would be after years, for a leader that begins now.
-    mutating func count(_ roomID: String, as counts: RoomCounts) throws {
+    mutating func count(_ roomID: RoomID, as counts: RoomCounts) throws {
         let room = try #require(try reader.room(roomID))
         var head = try #require(try reader.head(room))
         head.counts = counts

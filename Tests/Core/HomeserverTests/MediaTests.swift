@@ -2,13 +2,14 @@ import Encryption
 import Homeserver
 import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Uploaded files as rows")
 struct MediaRowTests {
     /// Where the clock of a `Leader` begins; each command takes it on by a second.
-    private let start: UInt64 = 1_700_000_000_000
-    private let alice = "@a:t"
+    private let start: WallTime = 1_700_000_000_000
+    private let alice: UserID = "@a:t"
 
     private func blob(_ number: UInt8) -> Digest { Digest([UInt8](repeating: number, count: 32)) }
 
@@ -51,12 +52,12 @@ struct MediaRowTests {
     @Test("An ID that nothing came for is forgotten with the next one")
     func expired() throws {
         var leader = try Leader(withAccount: alice)
-        func waits(_ id: String, until: UInt64) throws {
+        func waits(_ id: String, until: WallTime) throws {
             let command = AwaitMedia(userID: alice, mediaID: id, until: until)
             _ = try leader.run(.awaitMedia(command))
         }
-        try waits("m1", until: start + 500)
-        try waits("m2", until: .max)
+        try waits("m1", until: start.adding(milliseconds: 500))
+        try waits("m2", until: .distantFuture)
         #expect(try leader.reader.media("m1") == nil)
         #expect(try leader.reader.mediaTally(of: alice).awaited.map(\.mediaID) == ["m2"])
         _ = try leader.run(store("m2", 5, isAwaited: true))

@@ -1,13 +1,15 @@
 import Homeserver
+import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("OpenID tokens as rows")
 struct OpenIDTokenTests {
     /// Where the clock of a `Leader` begins; each command takes it on by a second.
-    private let start: UInt64 = 1_700_000_000_000
+    private let start: WallTime = 1_700_000_000_000
 
-    private func issue(_ number: UInt8, of user: String, expiresAt: UInt64) -> Command.Action {
+    private func issue(_ number: UInt8, of user: UserID, expiresAt: WallTime) -> Command.Action {
         let token = ExpiringName([number], until: expiresAt)
         return .issueOpenIDToken(IssueOpenIDToken(userID: user, token: token))
     }
@@ -17,23 +19,23 @@ struct OpenIDTokenTests {
         var leader = try Leader(seed: 1)
         let count = UInt8(IssueOpenIDToken.perUserMax)
         for number in 0...count {
-            _ = try leader.run(issue(number, of: "@a:t", expiresAt: .max))
+            _ = try leader.run(issue(number, of: "@a:t", expiresAt: .distantFuture))
         }
         #expect(try leader.reader.openIDTokens(of: "@a:t").map(\.name) == (1...count).map { [$0] })
     }
 
     @Test(
         "What has expired goes, also of somebody who never comes back",
-        arguments: ["@a:t", "@z:t"]
+        arguments: ["@a:t", "@z:t"] as [UserID]
     )
-    func expired(asking: String) throws {
+    func expired(asking: UserID) throws {
         var leader = try Leader(seed: 1)
-        let others = (10..<50).map { "@m\($0):t" }
+        let others: [UserID] = (10..<50).map { "@m\($0):t" }
         for user in others {
-            _ = try leader.run(issue(1, of: user, expiresAt: start + 41_500))
+            _ = try leader.run(issue(1, of: user, expiresAt: start.adding(milliseconds: 41_500)))
         }
         for user in others { #expect(try leader.reader.openIDTokens(of: user).count == 1) }
-        _ = try leader.run(issue(1, of: "@n:t", expiresAt: .max))
+        _ = try leader.run(issue(1, of: "@n:t", expiresAt: .distantFuture))
         for number in 0..<4 {
             _ = try leader.run(issue(UInt8(number), of: asking, expiresAt: start))
         }

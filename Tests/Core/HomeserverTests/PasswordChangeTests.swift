@@ -1,8 +1,10 @@
 import Homeserver
+import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
+private let alice: UserID = "@a:t"
 
 @Suite("A new password")
 struct PasswordChangeTests {
@@ -10,7 +12,7 @@ struct PasswordChangeTests {
         RevokeCredentials(userID: alice, passwordHash: "$i$")
     )
 
-    private func device(_ id: String) -> AddDevice {
+    private func device(_ id: DeviceID) -> AddDevice {
         AddDevice(userID: alice, deviceID: id, tokenMAC: Array(id.utf8), displayName: nil)
     }
 
@@ -55,7 +57,7 @@ struct PasswordChangeTests {
             ).facts != nil
         }
         for token in 1...3 as ClosedRange<UInt8> {
-            let issue = IssueLoginToken(userID: alice, tokenMAC: [token], expiresAt: .max)
+            let issue = IssueLoginToken(userID: alice, tokenMAC: [token], expiresAt: .distantFuture)
             _ = try leader.run(.issueLoginToken(issue))
         }
         var stranger = device("X")

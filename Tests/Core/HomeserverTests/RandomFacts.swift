@@ -1,7 +1,9 @@
 import Encryption
 import Homeserver
 import Keyspace
+import MatrixModel
 import Primitives
+import TestLiterals
 
 /// Facts of every kind about a small world, so that they meet again and again: not all of them
 /// make sense after one another, and a fold takes them all.
@@ -13,8 +15,8 @@ struct RandomFacts {
     }
 
     private var generator: SeededGenerator
-    private var milliseconds: UInt64 = 1_700_000_000_000
-    private var events: [String] = []
+    private var now: WallTime = 1_700_000_000_000
+    private var events: [EventID] = []
     private var sent: [UInt16: UInt64] = [:]
     private var latest = LogIndex.zero
 
@@ -27,21 +29,21 @@ struct RandomFacts {
 
     private mutating func below(_ bound: Int) -> Int { Int(generator.next() % UInt64(bound)) }
     private mutating func one<Value>(of values: [Value]) -> Value { values[below(values.count)] }
-    private mutating func user() -> String { "@u\(below(4)):t" }
-    private mutating func room() -> String { "!r\(below(3)):t" }
-    private mutating func device() -> String { "D\(below(3))" }
-    private mutating func alias() -> String { "#a\(below(3)):t" }
+    private mutating func user() -> UserID { "@u\(below(4)):t" }
+    private mutating func room() -> RoomID { "!r\(below(3)):t" }
+    private mutating func device() -> DeviceID { "D\(below(3))" }
+    private mutating func alias() -> RoomAlias { "#a\(below(3)):t" }
     private mutating func mac() -> [UInt8] { [UInt8](repeating: UInt8(below(6)), count: 32) }
     private mutating func sealed() -> [UInt8] { [UInt8(below(256)), UInt8(below(256))] }
 
     private mutating func entry(at index: LogIndex) -> Entry {
-        milliseconds += UInt64(below(2_000))
+        now = now.adding(milliseconds: UInt64(below(2_000)))
         latest = index
         let facts = (0..<below(4)).map { _ in fact() } + [answer()]
         return Entry(
             facts: below(12) == 0 ? [] : facts,
             index: index,
-            clock: HybridTimestamp(milliseconds: milliseconds)
+            clock: HybridTimestamp(milliseconds: now.milliseconds)
         )
     }
 
@@ -50,7 +52,7 @@ struct RandomFacts {
         .commandAnswered(
             CommandAnswered(
                 command: CommandID(high: UInt64(below(24)) << 52, low: UInt64(below(50))),
-                expiresAt: milliseconds + UInt64(below(60_000)),
+                expiresAt: now.adding(milliseconds: UInt64(below(60_000))),
                 answer: sealed()
             )
         )
@@ -80,32 +82,36 @@ struct RandomFacts {
                 thread: one(of: ["", "main", "$t", "$u"]),
                 eventID: "$x",
                 position: generator.next(),
-                timestamp: milliseconds
+                timestamp: now
             )
             return .receiptsSet(ReceiptsSet(roomID: room, receipts: [receipt]))
         case 3:
             return .contentReported(
                 ContentReported(
-                    roomID: room,
-                    eventID: one(of: ["", "$x"]),
+                    roomID: ByteString(room),
+                    eventID: one(of: [nil, "$x"]),
                     userID: user(),
-                    reportedAt: milliseconds,
+                    reportedAt: now,
                     sealedReason: sealed()
                 )
             )
         case 4:
             return .reportClosed(
-                ReportClosed(roomID: room, eventID: one(of: ["", "$x"]), userID: user())
+                ReportClosed(
+                    roomID: ByteString(room),
+                    eventID: one(of: [nil, "$x"]),
+                    userID: user()
+                )
             )
         default: return .eventAppended(EventAppended(roomID: room, event: event()))
         }
     }
 
     private mutating func event() -> StoredEvent {
-        let kinds: [(String, String?, String)] = [
+        let kinds: [(ByteString, ByteString?, String)] = [
             ("m.room.message", nil, "{}"), ("m.room.name", "", "{}"),
             (
-                "m.room.member", user(),
+                "m.room.member", ByteString(user()),
                 #"{"membership":"\#(one(of: ["join", "invite", "leave"]))"}"#
             ),
             (
@@ -115,14 +121,14 @@ struct RandomFacts {
         ]
         let (type, stateKey, clear) = one(of: kinds)
         let redacts = !events.isEmpty && below(4) == 0 ? one(of: events) : nil
-        let id = "$e\(generator.next())"
+        let id: EventID = "$e\(generator.next())"
         events.append(id)
         return StoredEvent(
             eventID: id,
             type: redacts == nil ? type : "m.room.redaction",
             stateKey: redacts == nil ? stateKey : nil,
             sender: user(),
-            originServerTimestamp: milliseconds,
+            originServerTimestamp: now,
             depth: generator.next() >> 8,
             previousEvents: ["$p"],
             authEvents: ["$a"],
@@ -150,7 +156,7 @@ struct RandomFacts {
                 AccountCreated(
                     userID: user,
                     keyID: UInt64(below(300)),
-                    createdAt: milliseconds,
+                    createdAt: now,
                     isAdministrator: false,
                     sealedCredentials: sealed()
                 )
@@ -170,7 +176,7 @@ struct RandomFacts {
                     userID: user,
                     deviceID: device(),
                     tokenMAC: mac(),
-                    createdAt: milliseconds,
+                    createdAt: now,
                     sealedName: sealed(),
                     networks: (0..<below(3)).map { _ in generator.next() }
                 )
@@ -184,7 +190,7 @@ struct RandomFacts {
                 TokensRenewed(
                     tokenMAC: mac(),
                     renewal: UInt64(below(9)),
-                    takenUpAt: milliseconds
+                    takenUpAt: now
                 )
             )
         case 6: return .devicesRemoved(DevicesRemoved(userID: user, deviceIDs: [device()]))
@@ -193,7 +199,7 @@ struct RandomFacts {
             return .accountDataSet(
                 AccountDataSet(
                     userID: user,
-                    roomID: below(2) == 0 ? "" : room(),
+                    roomID: below(2) == 0 ? nil : room(),
                     type: one(of: ["m.tag", "m.direct"]),
                     sealed: sealed()
                 )
@@ -233,15 +239,15 @@ struct RandomFacts {
             let month = MonthKeys(month: UInt64(below(3)), names: 1, details: 2)
             let ofRecord: [Fact] = [
                 .auditLineAdded(AuditLineAdded(leaf: mac())),
-                .checkpointSigned(CheckpointSigned(note: user)), .monthBegun(MonthBegun(month)),
-                .auditMemoSet(AuditMemoSet(user, below(2) == 0 ? [] : mac())),
+                .checkpointSigned(CheckpointSigned(note: user.raw)), .monthBegun(MonthBegun(month)),
+                .auditMemoSet(AuditMemoSet(user.raw, below(2) == 0 ? [] : mac())),
             ]
             return ofRecord[below(ofRecord.count)]
         case 12 where below(3) == 0:
-            let codes = (0..<below(4)).map { _ in ExpiringName(mac(), until: milliseconds) }
+            let codes = (0..<below(4)).map { _ in ExpiringName(mac(), until: now) }
             return .codesSpent(CodesSpent(userID: user, codes: codes))
         case 12:
-            let tokens = (0..<below(4)).map { _ in ExpiringName(mac(), until: milliseconds)
+            let tokens = (0..<below(4)).map { _ in ExpiringName(mac(), until: now)
             }
             return .openIDTokensSet(OpenIDTokensSet(userID: user, tokens: tokens))
         default:
@@ -250,7 +256,7 @@ struct RandomFacts {
                     LoginTokenIssued(
                         userID: user,
                         tokenMAC: mac(),
-                        expiresAt: milliseconds,
+                        expiresAt: now,
                         passwordVersion: 0
                     )
                 ) : .loginTokenSpent(LoginTokenSpent(userID: user, tokenMAC: mac()))
@@ -278,7 +284,7 @@ struct RandomFacts {
                 DehydratedDeviceSet(
                     userID: user,
                     deviceID: device(),
-                    createdAt: milliseconds,
+                    createdAt: now,
                     sealedName: sealed(),
                     sealedData: sealed()
                 )
@@ -327,7 +333,7 @@ struct RandomFacts {
         }
     }
 
-    private mutating func mediaFact(of user: String) -> Fact {
+    private mutating func mediaFact(of user: UserID) -> Fact {
         let media = "m\(below(5))"
         switch below(4) {
         case 0:
@@ -335,8 +341,8 @@ struct RandomFacts {
                 MediaAwaited(
                     userID: user,
                     mediaID: media,
-                    createdAt: milliseconds,
-                    until: milliseconds,
+                    createdAt: now,
+                    until: now,
                     expired: below(2) == 0 ? [] : ["m\(below(5))"]
                 )
             )
@@ -350,7 +356,7 @@ struct RandomFacts {
                 MediaStored(
                     userID: user,
                     mediaID: media,
-                    storedAt: milliseconds,
+                    storedAt: now,
                     blob: Digest(mac()),
                     size: UInt64(below(99)),
                     sealed: sealed()
@@ -359,7 +365,7 @@ struct RandomFacts {
         }
     }
 
-    private mutating func pusherFact(of user: String) -> Fact {
+    private mutating func pusherFact(of user: UserID) -> Fact {
         let id = PusherID(app: "a", pushKey: "\(below(3))")
         if below(2) == 0 {
             return .eventsPushed(
@@ -376,13 +382,13 @@ struct RandomFacts {
                 userID: user,
                 id: id,
                 deviceID: device(),
-                setAt: milliseconds,
+                setAt: now,
                 sealed: below(3) == 0 ? [] : sealed()
             )
         )
     }
 
-    private mutating func crossSigningFact(of user: String) -> Fact {
+    private mutating func crossSigningFact(of user: UserID) -> Fact {
         if below(2) == 0 {
             return .crossSigningSet(
                 CrossSigningSet(
@@ -394,7 +400,7 @@ struct RandomFacts {
         }
         let signature = KeySignature(
             target: self.user(),
-            targetID: device(),
+            targetID: ByteString(device()),
             keyID: "a",
             signature: "\(below(9))"
         )
@@ -402,7 +408,7 @@ struct RandomFacts {
     }
 
     /// No version that was deleted comes again.
-    private mutating func keyBackupFact(of user: String) -> Fact {
+    private mutating func keyBackupFact(of user: UserID) -> Fact {
         let version = latest.raw / 40
         if below(4) == 0 {
             let isOver = latest.raw % 40 > 30
@@ -435,7 +441,7 @@ struct RandomFacts {
         let target = UInt16(below(3))
         switch below(12) {
         case 10 where target == 0:
-            let plan = BackupPlan(recipient: mac(), id: mac(), startedAt: milliseconds)
+            let plan = BackupPlan(recipient: mac(), id: mac(), startedAt: now)
             return .backupPlanSet(
                 BackupPlanSet(target: "/\(below(5))", plan: below(3) == 0 ? nil : plan)
             )
@@ -444,7 +450,7 @@ struct RandomFacts {
                 BackupDrilled(
                     target: "/\(below(5))",
                     key: one(of: DrillKind.allCases),
-                    drill: BackupDrill(beganAt: milliseconds, records: UInt64(below(9)))
+                    drill: BackupDrill(beganAt: now, records: UInt64(below(9)))
                 )
             )
         case 10 where below(2) == 0:
@@ -452,14 +458,14 @@ struct RandomFacts {
                 ClusterRestored(
                     incarnation: UInt64(below(4)),
                     history: UInt64(below(99)),
-                    at: milliseconds,
-                    moment: milliseconds,
+                    at: now,
+                    moment: now,
                     ends: [.init(PartitionID(target), LogIndex(UInt64(below(99))))]
                 )
             )
         case 10: return .recordAppended(RecordAppended(bytes: sealed()))
         case 9:
-            let token = JoinToken(hash: mac(), expiresAt: milliseconds)
+            let token = JoinToken(hash: mac(), expiresAt: now)
             return .joinTokenSet(
                 JoinTokenSet(name: "n\(below(5))", token: below(3) == 0 ? nil : token)
             )
@@ -477,7 +483,7 @@ struct RandomFacts {
                     alias: alias(),
                     roomID: room(),
                     creator: user(),
-                    expiresAt: milliseconds
+                    expiresAt: now
                 )
             )
         case 1:

@@ -2,26 +2,27 @@ import Homeserver
 import MatrixModel
 import MatrixRules
 import Primitives
+import TestLiterals
 
 /// What people may want of a room, much of it not allowed.
 struct RandomRoom {
-    static let roomID = "!room:t.example"
-    static let users = (0..<6).map { "@u\($0):t.example" }
+    static let roomID: RoomID = "!room:t.example"
+    static let users: [UserID] = (0..<6).map { "@u\($0):t.example" }
 
     private var generator: SeededGenerator
     /// Events that may be redacted.
-    var events: [String] = []
+    var events: [EventID] = []
 
     init(seed: UInt64) { generator = SeededGenerator(seed: seed) }
 
     private mutating func below(_ bound: Int) -> Int { Int(generator.next() % UInt64(bound)) }
     private mutating func one<Value>(of values: [Value]) -> Value { values[below(values.count)] }
 
-    static func keyID(_ user: String) -> UInt64 {
+    static func keyID(_ user: UserID) -> UInt64 {
         1_000 + UInt64(users.firstIndex(of: user) ?? users.count)
     }
 
-    static func member(_ user: String) -> Member {
+    static func member(_ user: UserID) -> Member {
         Member(userID: user, keyID: keyID(user), displayName: "\(user)", avatarURL: nil)
     }
 
@@ -36,7 +37,7 @@ struct RandomRoom {
                 EventIntent(type: "m.room.create", stateKey: "", content: Array(create.utf8)),
                 EventIntent(
                     type: "m.room.member",
-                    stateKey: users[0],
+                    stateKey: ByteString(users[0]),
                     content: Array(#"{"displayname":"U","membership":"join"}"#.utf8),
                     subject: member(users[0])
                 ),
@@ -48,7 +49,7 @@ struct RandomRoom {
     }
 
     /// The next wish of somebody.
-    mutating func next(in room: String, version: RoomVersion) -> Command.Action {
+    mutating func next(in room: RoomID, version: RoomVersion) -> Command.Action {
         // The creator most often: others may do little.
         let sender = below(2) == 0 ? Self.users[0] : one(of: Self.users)
         switch below(14) {
@@ -63,7 +64,7 @@ struct RandomRoom {
             return send(room, sender, "m.room.join_rules", "", content)
         case 8...9:
             let type = one(of: RoomHead.strippedTypes.filter { !Self.ruled.contains($0) })
-            return send(room, sender, type, "", #"{"name":"n\#(below(100))"}"#)
+            return send(room, sender, ByteString(type), "", #"{"name":"n\#(below(100))"}"#)
         case 10:
             let content = one(of: [#"{"public_key":"k\#(below(9))"}"#, "{}"])
             return send(room, sender, "m.room.third_party_invite", "token\(below(3))", content)
@@ -85,7 +86,7 @@ struct RandomRoom {
 
     private static let ruled: Set<String> = ["m.room.create", "m.room.join_rules"]
 
-    private mutating func membership(_ room: String, _ sender: String) -> Command.Action {
+    private mutating func membership(_ room: RoomID, _ sender: UserID) -> Command.Action {
         let target = below(2) == 0 ? sender : one(of: Self.users)
         // The creator stays: nobody could do much in a room without one.
         let own = target == Self.users[0] ? ["join"] : ["join", "leave", "knock"]
@@ -94,7 +95,7 @@ struct RandomRoom {
             room,
             sender,
             "m.room.member",
-            target,
+            ByteString(target),
             #"{"displayname":"d\#(below(9))","membership":"\#(word)"}"#,
             subject: Self.member(target)
         )
@@ -116,12 +117,12 @@ struct RandomRoom {
     }
 
     private func send(
-        _ room: String,
-        _ sender: String,
-        _ type: String,
-        _ stateKey: String?,
+        _ room: RoomID,
+        _ sender: UserID,
+        _ type: ByteString,
+        _ stateKey: ByteString?,
         _ content: String,
-        redacts: String? = nil,
+        redacts: EventID? = nil,
         subject: Member? = nil
     ) -> Command.Action {
         .sendEvent(

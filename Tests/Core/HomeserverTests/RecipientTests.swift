@@ -1,13 +1,14 @@
 import Homeserver
 import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
+private let alice: UserID = "@a:t"
 
 @Suite("What a leader remembers of those who are written to")
 struct RecipientTests {
-    private func login(_ device: String) -> Command.Action {
+    private func login(_ device: DeviceID) -> Command.Action {
         .addDevice(
             AddDevice(
                 userID: alice,
@@ -20,7 +21,7 @@ struct RecipientTests {
 
     private func send(
         _ content: String = "{}",
-        to devices: String...,
+        to devices: DeviceID...,
         count: Int = 1
     ) -> Command.Action {
         let messages = devices.flatMap {
@@ -44,8 +45,8 @@ struct RecipientTests {
     }
 
     /// To whom an outcome brings messages.
-    private func told(_ outcome: Leader.Outcome) -> [String] {
-        (outcome.facts ?? []).flatMap { fact -> [String] in
+    private func told(_ outcome: Leader.Outcome) -> [DeviceID] {
+        (outcome.facts ?? []).flatMap { fact -> [DeviceID] in
             guard case .toDeviceSent(let sent) = fact else { return [] }
             return sent.deliveries.flatMap(\.deviceIDs)
         }

@@ -3,6 +3,7 @@ import Keyspace
 import MatrixModel
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 /// What events of a room say of each other, as its leader lets them.
@@ -18,11 +19,11 @@ struct RelationTests {
     }
 
     private func event(
-        _ type: String = "m.room.message",
-        _ kind: String? = nil,
-        _ target: String = "",
+        _ type: ByteString = "m.room.message",
+        _ kind: ByteString? = nil,
+        _ target: EventID = "",
         key: String = "",
-        redacts: String? = nil
+        redacts: EventID? = nil
     ) -> Command.Action {
         let relation = kind.map { Relation(kind: $0, eventID: target) }
         let relates =
@@ -42,7 +43,7 @@ struct RelationTests {
         )
     }
 
-    private func eventID(_ decision: Decision) throws -> String {
+    private func eventID(_ decision: Decision) throws -> EventID {
         guard case .append(_, .event(let id)) = decision else {
             throw Refused(decision: "\(decision)")
         }
@@ -55,7 +56,7 @@ struct RelationTests {
     func annotations() throws {
         var leader = try leader()
         let target = try eventID(leader.run(event()).decision)
-        func react(_ key: String, _ type: String = "m.reaction") -> Command.Action {
+        func react(_ key: String, _ type: ByteString = "m.reaction") -> Command.Action {
             event(type, "m.annotation", target, key: key)
         }
         let first = try eventID(leader.run(react("+1")).decision)
@@ -107,22 +108,22 @@ struct RelationTests {
     func order() throws {
         var leader = try leader()
         let root = try eventID(leader.run(event()).decision)
-        var replies: [String] = []
+        var replies: [EventID] = []
         for _ in 0..<5 {
             replies.append(
                 try eventID(leader.run(event("m.room.message", "m.thread", root)).decision)
             )
         }
         let room = try #require(try leader.reader.room(Self.room))
-        func place(_ eventID: String) throws -> StreamPosition {
+        func place(_ eventID: EventID) throws -> StreamPosition {
             try #require(try leader.reader.location(of: eventID)).position
         }
-        func check(_ expected: [String]) throws {
+        func check(_ expected: [EventID]) throws {
             let keys = leader.reader.keys
             let summary = try leader.reader[keys.summary(room.number, place(root))]
             #expect(summary?.threaded ?? 0 == UInt64(expected.count))
             #expect(try summary?.latest == expected.last.map(place))
-            var (seen, next) = ([String](), summary?.latest ?? .zero)
+            var (seen, next) = ([EventID](), summary?.latest ?? .zero)
             var after = StreamPosition.zero
             while next > .zero {
                 let row = try #require(

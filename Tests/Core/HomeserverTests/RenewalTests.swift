@@ -1,13 +1,15 @@
 import Homeserver
 import MatrixModel
+import Primitives
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
+private let alice: UserID = "@a:t"
 
 @Suite("Renewed tokens as rows")
 struct RenewalTests {
     /// Where the clock of a `Leader` begins; each command takes it on by a second.
-    private let start: UInt64 = 1_700_000_000_000
+    private let start: WallTime = 1_700_000_000_000
 
     private func leader() throws -> Leader {
         var leader = try Leader(withAccount: alice)
@@ -34,21 +36,26 @@ struct RenewalTests {
         #expect(try leader.run(takeUp(6)).repeated == .done)
         #expect(try leader.reader.token([1])?.renewal == 7)
         // Decided by a leader before, and folded late.
-        let late = TokensRenewed(tokenMAC: [1], renewal: 3, takenUpAt: .max)
+        let late = TokensRenewed(tokenMAC: [1], renewal: 3, takenUpAt: .distantFuture)
         try leader.record([.tokensRenewed(late)])
         #expect(try leader.reader.token([1])?.renewal == 7)
-        #expect(try leader.reader.token([1])?.renewedAt == start + 5_000)
+        #expect(try leader.reader.token([1])?.renewedAt == start.adding(milliseconds: 5_000))
     }
 
     @Test("The latest refresh token holds for ever, the one before for a day, and none before that")
     func grace() {
         let used: UInt64 = 5 << 32 | 7
         func holds(_ renewal: UInt64, after milliseconds: UInt64) -> Bool {
-            Renewal.holds(renewal, beside: used, takenUpAt: start, now: start + milliseconds)
+            Renewal.holds(
+                renewal,
+                beside: used,
+                takenUpAt: start,
+                now: start.adding(milliseconds: milliseconds)
+            )
         }
         // After a restore, one that was given out since is right. So is one that was given out beside it.
         for renewal in [used, 7, 9 << 32 | 7, 8, 1_000, 9 << 32 | 8] as [UInt64] {
-            #expect(holds(renewal, after: .max - start))
+            #expect(holds(renewal, after: .max - start.milliseconds))
         }
         // The one before, and what was given out beside that.
         for renewal in [6, 9 << 32 | 6] as [UInt64] {
@@ -58,7 +65,7 @@ struct RenewalTests {
         for renewal in [0, 5, 9 << 32 | 5] as [UInt64] { #expect(!holds(renewal, after: 0)) }
         #expect(Renewal.next(after: 6, beside: used, mark: 2) == 2 << 32 | 8)
         #expect(Renewal.next(after: 9, beside: used, mark: 2) == 2 << 32 | 10)
-        #expect(Renewal.holds(0, beside: 0, takenUpAt: 0, now: .max))
+        #expect(Renewal.holds(0, beside: 0, takenUpAt: 0, now: .distantFuture))
     }
 
     @Test("Of several requests with new tokens one is recorded, and the others wait for it")

@@ -2,9 +2,10 @@ import Homeserver
 import Keyspace
 import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
+private let alice: UserID = "@a:t"
 
 @Suite("Values made from what is there")
 struct ReplacingTests {
@@ -54,7 +55,7 @@ struct ReplacingTests {
         #expect(try run(name("Ann", replacing: nil)))
     }
 
-    private func note(_ room: String, number: UInt64) -> Command.Action {
+    private func note(_ room: RoomID, number: UInt64) -> Command.Action {
         let note = MembershipNoted(
             userID: alice,
             roomID: room,

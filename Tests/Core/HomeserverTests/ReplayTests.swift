@@ -1,8 +1,10 @@
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 /// Rows are a function of the log: neither where batches end nor where a flush fell shows in them.

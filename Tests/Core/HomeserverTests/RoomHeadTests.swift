@@ -3,6 +3,7 @@ import MatrixModel
 import MatrixRules
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 /// What the leader keeps in memory of a room is what its rows say.
@@ -11,13 +12,13 @@ struct RoomHeadTests {
     /// All state keys that the random wishes touch.
     private static let asked =
         (RoomHead.strippedTypes + ["m.room.power_levels"]).map { StateSlot($0) }
-        + RandomRoom.users.map { StateSlot("m.room.member", $0) }
+        + RandomRoom.users.map { StateSlot("m.room.member", $0.raw) }
         + (0..<3).map { StateSlot("m.room.third_party_invite", "token\($0)") }
 
     /// Everything of a head that a decision may ask, as text.
     private func facets(_ head: RoomHead) -> [String] {
         var facets = [
-            "last \(head.lastEventID) at \(head.depth)", "public \(head.isPublic)",
+            "last \(head.lastEventID?.raw ?? "none") at \(head.depth)", "public \(head.isPublic)",
             "version \(head.version) key \(head.keyID)", "rules \(head.joinRules)",
             "create \(head.power.map { "\($0.create)" } ?? "none")",
             "levels \(head.power?.levels.map(levels) ?? "none")",
@@ -56,7 +57,7 @@ struct RoomHeadTests {
         var leader = try Leader(seed: seed)
         var wishes = RandomRoom(seed: UInt64(seed))
         var head: RoomHead?
-        var seen: [String: Int] = [:]
+        var seen: [ByteString: Int] = [:]
         var refused = 0
         func take(_ outcome: Leader.Outcome) throws {
             #expect(outcome.facts == outcome.factsFromRows, "two leaders decide alike")
@@ -92,7 +93,7 @@ struct RoomHeadTests {
         }
         #expect(seen.values.reduce(0, +) == 300)
         // Not a quiet room: every kind of event came to pass, and not every wish did.
-        let kinds = [
+        let kinds: [ByteString] = [
             "m.room.message", "m.room.member", "m.room.power_levels", "m.room.join_rules",
             "m.room.name", "m.room.redaction",
         ]
@@ -105,7 +106,7 @@ struct RoomHeadTests {
     func spelling() throws {
         var leader = try Leader(seed: 9)
         let owner = RandomRoom.users[0]
-        func send(_ type: String, redacts: String? = nil) throws -> Decision {
+        func send(_ type: ByteString, redacts: EventID? = nil) throws -> Decision {
             let send = SendEvent(
                 roomID: RandomRoom.roomID,
                 sender: owner,
@@ -120,13 +121,13 @@ struct RoomHeadTests {
             return try leader.decide(.sendEvent(send))
         }
         _ = try leader.run(.createRoom(RandomRoom.creation(.v11)))
-        var found: String?
+        var found: EventID?
         for _ in 0..<100 where found == nil {
             guard case .append(_, .event(let id)) = try send("note") else { break }
-            if id.contains("K") { found = id }
+            if id.raw.contains("K") { found = id }
         }
         let id = try #require(found)
-        let twin = id.map { $0 == "K" ? "\u{212A}" : String($0) }.joined()
+        let twin = EventID(trusted: id.raw.map { $0 == "K" ? "\u{212A}" : String($0) }.joined())
         let decisions = try [twin, id].map { try send("m.room.redaction", redacts: $0) }
         #expect(decisions.map { if case .append = $0 { true } else { false } } == [false, true])
     }
@@ -136,10 +137,10 @@ struct RoomHeadTests {
         var leader = try Leader(seed: 9)
         let owner = RandomRoom.users[0]
         func run(
-            _ type: String,
-            _ key: String?,
+            _ type: ByteString,
+            _ key: ByteString?,
             _ content: String,
-            redacts: String? = nil
+            redacts: EventID? = nil
         ) throws
             -> [Fact]
         {
@@ -166,7 +167,11 @@ struct RoomHeadTests {
         }
         let target = named.event.eventID
         _ = try run("m.room.redaction", nil, #"{"redacts":"\#(target)"}"#, redacts: target)
-        let invitation = try run("m.room.member", RandomRoom.users[1], #"{"membership":"invite"}"#)
+        let invitation = try run(
+            "m.room.member",
+            ByteString(RandomRoom.users[1]),
+            #"{"membership":"invite"}"#
+        )
         let message = invitation.compactMap { fact -> [UInt8]? in
             guard case .outboxQueued(let queued) = fact else { return nil }
             return queued.message
@@ -197,7 +202,7 @@ struct RoomHeadTests {
         return leader
     }
 
-    private func set(_ type: String, _ key: String?, _ content: String) -> Command.Action {
+    private func set(_ type: ByteString, _ key: ByteString?, _ content: String) -> Command.Action {
         let owner = RandomRoom.users[0]
         return .sendEvent(
             SendEvent(

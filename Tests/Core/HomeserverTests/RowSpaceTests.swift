@@ -1,8 +1,10 @@
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import Primitives
 import Projections
+import TestLiterals
 import Testing
 
 /// Where rows lie, as `Specs/Reference/Formats/Keyspace.md` draws it.

@@ -1,20 +1,21 @@
 import Homeserver
 import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
+private let alice: UserID = "@a:t"
 
 @Suite("Authorization codes as rows")
 struct SpendCodeTests {
     /// Where the clock of a `Leader` begins; each command takes it on by a second.
-    private let start: UInt64 = 1_700_000_000_000
+    private let start: WallTime = 1_700_000_000_000
 
     private func spend(
         _ code: UInt8,
-        until end: UInt64 = .max,
+        until end: WallTime = .distantFuture,
         version: UInt64 = 0,
-        device: String = "D"
+        device: DeviceID = "D"
     ) -> Command.Action {
         .spendCode(
             SpendCode(
@@ -55,7 +56,7 @@ struct SpendCodeTests {
         var leader = try Leader(withAccount: alice)
         #expect(try leader.run(spend(1, until: start)).rejection?.code == .forbidden)
         for code in UInt8(1)...4 {
-            _ = try leader.run(spend(code, until: start + 6_500))
+            _ = try leader.run(spend(code, until: start.adding(milliseconds: 6_500)))
         }
         #expect(try leader.reader.spentCodes(of: alice).map(\.name) == [[1], [2], [3], [4]])
         _ = try leader.run(spend(5))

@@ -1,9 +1,10 @@
 import Homeserver
 import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
-private let alice = "@a:t"
+private let alice: UserID = "@a:t"
 
 @Suite("A disk that fills up")
 struct StorageSpaceTests {

@@ -1,5 +1,7 @@
 import MatrixModel
+import Primitives
 import Sync
+import TestLiterals
 import Testing
 
 @Suite("Filters")

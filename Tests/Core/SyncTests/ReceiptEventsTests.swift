@@ -1,16 +1,20 @@
 import MatrixModel
+import Primitives
 import Sync
+import TestLiterals
 import Testing
 
 @Suite("Receipt events")
 struct ReceiptEventsTests {
     @Test("Each further receipt of a user on the same event goes into a further m.receipt event")
     func repeats() throws {
-        let receipts = [
+        let entries: [(EventID, UserID, ByteString)] = [
             ("$1", "@a", "z"), ("$2", "@a", "x"), ("$1", "@b", "y"), ("$1", "@a", "x"),
             ("$1", "@b", "x"), ("$1", "@a", "y"),
         ]
-        .map { ReceiptText(eventID: $0, type: "m.read", userID: $1, thread: $2, timestamp: 1) }
+        let receipts = entries.map {
+            ReceiptText(eventID: $0, type: "m.read", userID: $1, thread: $2, timestamp: 1)
+        }
         let events = try receiptEvents(receipts).map { bytes -> [String] in
             let content = try #require(try JSONDocument(parsing: bytes).root["content"])
             return content.members.flatMap { event -> [String] in

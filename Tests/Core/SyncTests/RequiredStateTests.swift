@@ -1,15 +1,22 @@
+import MatrixModel
+import Primitives
 import Sync
+import TestLiterals
 import Testing
 
 @Suite("Required state")
 struct RequiredStateTests {
+    private typealias Pair = (ByteString, ByteString)
+
     @Test("A pair matches literally, through a wildcard or through $ME")
     func names() {
         let state = RequiredState([("a", "1"), ("b", "*"), ("*", "2"), ("c", "$ME")])
-        for (type, key) in [("a", "1"), ("b", "9"), ("z", "2"), ("c", "@me:t")] {
+        for (type, key) in [("a", "1"), ("b", "9"), ("z", "2"), ("c", "@me:t")] as [Pair] {
             #expect(state.names(type, key, by: "@me:t"))
         }
-        for (type, key) in [("a", "9"), ("a", "*"), ("*", "1"), ("c", "@you:t"), ("a", "@me:t")] {
+        for (type, key) in [("a", "9"), ("a", "*"), ("*", "1"), ("c", "@you:t"), ("a", "@me:t")]
+            as [Pair]
+        {
             #expect(!state.names(type, key, by: "@me:t"))
         }
         #expect(RequiredState([("*", "*")]).names("z", "9", by: "@me:t"))
@@ -20,7 +27,7 @@ struct RequiredStateTests {
         let state = RequiredState([("a", "1"), ("a", "3"), ("b", "*"), ("*", "2")])
         #expect(state.covers(RequiredState([("a", "3"), ("b", "9"), ("z", "2")])))
         #expect(state.covers(state) && state.covers(.nothing))
-        for pair in [("a", "*"), ("a", "9"), ("*", "1"), ("m.room.member", "$LAZY")] {
+        for pair in [("a", "*"), ("a", "9"), ("*", "1"), ("m.room.member", "$LAZY")] as [Pair] {
             #expect(!state.covers(RequiredState([pair])))
         }
     }

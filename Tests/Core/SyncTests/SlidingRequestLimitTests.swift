@@ -1,4 +1,5 @@
 import MatrixModel
+import Primitives
 import Sync
 import Testing
 
@@ -31,7 +32,7 @@ struct SlidingRequestLimitTests {
 
     @Test("A room type of more than 255 bytes matches neither room_types nor not_room_types")
     func longRoomType() {
-        let type = String(repeating: "a", count: 256)
+        let type = ByteString(String(repeating: "a", count: 256))
         var filter = RoomListFilter()
         filter.notTypes = [type, nil]
         #expect(filter.permits(type: type))

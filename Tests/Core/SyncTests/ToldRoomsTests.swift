@@ -1,10 +1,12 @@
+import MatrixModel
 import Primitives
 import Sync
+import TestLiterals
 import Testing
 
 @Suite("Positions of sliding syncs")
 struct ToldRoomsTests {
-    private func way(_ limit: Int, _ state: [(String, String)] = []) -> ToldRooms.Way {
+    private func way(_ limit: Int, _ state: [(ByteString, ByteString)] = []) -> ToldRooms.Way {
         ToldRooms.Way(
             SlidingWishes.Detail(
                 required: RequiredState(state.map { (type: $0.0, stateKey: $0.1) }),
@@ -34,7 +36,7 @@ struct ToldRoomsTests {
         let rooms = (0..<count).map { number in
             let isUsual = Int.random(in: 0..<20, using: &chance) > 0
             return (
-                roomID: "!\(seed)-\(number):t",
+                roomID: "!\(seed)-\(number):t" as RoomID,
                 way: ways[isUsual ? usual : Int.random(in: 0..<5, using: &chance)]
             )
         }
@@ -49,7 +51,9 @@ struct ToldRoomsTests {
         "A position never grows beyond a line; whoever knows too many rooms to name is told some again"
     )
     func tooMany() {
-        let rooms = (0..<5_000).map { (roomID: "!\($0):t", way: $0 % 2 == 0 ? way(1) : nil) }
+        let rooms = (0..<5_000).map {
+            (roomID: "!\($0):t" as RoomID, way: $0 % 2 == 0 ? way(1) : nil)
+        }
         let told = position(ToldRooms(rooms))
         #expect(told.text.utf8.count < 8_000)
         for room in rooms where room.way == nil { #expect(told.rooms[room.roomID] == nil) }
@@ -58,7 +62,7 @@ struct ToldRoomsTests {
 
     @Test("Required state covers what asks for less")
     func covers() {
-        func state(_ pairs: (String, String)...) -> RequiredState {
+        func state(_ pairs: (ByteString, ByteString)...) -> RequiredState {
             RequiredState(pairs.map { (type: $0.0, stateKey: $0.1) })
         }
         let some = state(("a", ""), ("b", "*"), ("m.room.member", "$LAZY"))

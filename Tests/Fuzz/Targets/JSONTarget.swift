@@ -1,5 +1,6 @@
 import AdminProtocol
 import MatrixModel
+import Primitives
 
 /// Checks the Matrix JSON parser, the canonical encoder and the admin socket's JSON parser.
 enum JSONTarget {

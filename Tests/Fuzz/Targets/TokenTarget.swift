@@ -15,7 +15,8 @@ enum TokenTarget {
     private static let key = SecretKey([UInt8](repeating: 7, count: SecretKey.count))
     private static let renewableTokens = RenewableTokens(key: key)
     private static let notes = SealedNotes(key: key, for: .authorizationCode)
-    private static let (user, device) = ("@alice:example.org", "DEVICE")
+    private static let user = UserID(trusted: "@alice:example.org")
+    private static let device = DeviceID(trusted: "DEVICE")
 
     static func check(_ input: [UInt8]) throws {
         let text = String(decoding: input, as: UTF8.self)
@@ -29,7 +30,7 @@ enum TokenTarget {
         try checkSyncTokens("s" + withChecksum(input))
         try checkSyncTokens(slidingPosition(rooms: input))
         _ = try? SignedToken("\(payload).e30.").claims(signedBy: [])
-        _ = try? passkeys.added("\(clientData).\(payload)", by: holder, at: site, now: 0)
+        _ = try? passkeys.added("\(clientData).\(payload)", by: holder, at: site, now: .zero)
     }
 
     // MARK: Sync
@@ -49,7 +50,7 @@ enum TokenTarget {
         if case .position(let position) = SlidingPosition.read(text, by: user, device) {
             let reread = SlidingPosition.read(position.text, by: user, device)
             try requireEqual(reread, .position(position), "Sliding sync position round trip")
-            _ = position.rooms["!room:example.org"]
+            _ = position.rooms[RoomID(trusted: "!room:example.org")]
         }
     }
 
@@ -85,7 +86,7 @@ enum TokenTarget {
         for kind in [AccessToken.Kind.ending, .refresh] {
             try require(renewableTokens.read(text, kind) == nil, "A forged token is rejected")
         }
-        try require(notes.open(text.utf8, now: 0) == nil, "A forged sealed note is rejected")
+        try require(notes.open(text.utf8, now: .zero) == nil, "A forged sealed note is rejected")
         try require(
             (try? SignedToken(text).claims(signedBy: [])) == nil,
             "A JWT without a known key is rejected"
@@ -102,7 +103,13 @@ enum TokenTarget {
     /// Valid WebAuthn client data, which the server checks before it parses authenticator data.
     private static let clientData: String = {
         let nonce = [UInt8](repeating: 0, count: Cipher.nonceCount)
-        let options = passkeys.wishToAdd(for: holder, at: site, besides: [], now: 0, nonce: nonce)
+        let options = passkeys.wishToAdd(
+            for: holder,
+            at: site,
+            besides: [],
+            now: .zero,
+            nonce: nonce
+        )
         let data: JSONValue = [
             "type": "webauthn.create", "origin": "https://example.org",
             "challenge": options["challenge"]!,

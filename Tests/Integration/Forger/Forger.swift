@@ -83,7 +83,11 @@ struct Forger: ParsableCommand {
 
     private func forge(_ entries: [LogEntry], _ signer: CheckpointSigner) throws -> [LogEntry] {
         let lie = AuditLineAdded(
-            AuditLine(time: 1, action: "nothing.happened", outcome: "succeeded")
+            AuditLine(
+                time: WallTime(milliseconds: 1),
+                action: "nothing.happened",
+                outcome: "succeeded"
+            )
         )
         var (tree, number) = (MerkleTree(), 0)
         var forged: [LogEntry] = []

@@ -2,6 +2,7 @@ import AdminProtocol
 import AuditLog
 import AuditTrail
 import Encryption
+import Primitives
 import Testing
 
 @Suite("A line of the record")
@@ -18,7 +19,7 @@ struct LineTests {
     @Test("It has the bytes that another implementation made, and opens with both keys only")
     func sealing() throws {
         let line = AuditLine(
-            time: 5,
+            time: WallTime(milliseconds: 5),
             action: "user.lock",
             outcome: "succeeded",
             details: [AuditDetail("after", "locked")],
@@ -43,7 +44,13 @@ struct LineTests {
         let many = (0..<40).map { AuditDetail("\($0)" + text, text) }
         let two = Array(many[..<2])
         let sealed = [part(two, .actor), part(two, .address), part(many, .subject)]
-        let line = AuditLine(time: .max, action: text, outcome: text, details: many, sealed: sealed)
+        let line = AuditLine(
+            time: .distantFuture,
+            action: text,
+            outcome: text,
+            details: many,
+            sealed: sealed
+        )
         #expect(line.encoded.count <= UInt16.max)
     }
 
@@ -51,7 +58,7 @@ struct LineTests {
     func syslog() throws {
         let nasty = "a\r\n99 <13>1 \u{1B}[2J\u{0}\u{85}\u{202E}\"] 𝄞é"
         let line = AuditLine(
-            time: 0,
+            time: .zero,
             action: nasty,
             outcome: "failed",
             details: [.init("x", nasty)]
@@ -73,7 +80,7 @@ struct LineTests {
             let page = search.run(in: 700) { range in
                 range.map { index in
                     let action = index % 3 == 0 ? "user.lock" : "users"
-                    let line = AuditLine(time: 0, action: action, outcome: "succeeded")
+                    let line = AuditLine(time: .zero, action: action, outcome: "succeeded")
                     return ShownLine(line.encoded, at: index) { _ in nil }
                 }
             }

@@ -2,6 +2,7 @@ import Backups
 import Encryption
 import MessageLog
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("What a backup says of itself")

@@ -1,4 +1,5 @@
 import Backups
+import Primitives
 import Testing
 
 @Suite("When a backup is restored for practice")
@@ -14,10 +15,10 @@ struct DrillScheduleTests {
         hour: Int = 12
     ) -> Bool {
         DrillSchedule.isDue(
-            startedAt: Self.start,
-            last: last,
+            startedAt: WallTime(milliseconds: Self.start),
+            last: last.map(WallTime.init(milliseconds:)),
             isDone: isDone,
-            now: Self.start + after,
+            now: WallTime(milliseconds: Self.start + after),
             hour: hour
         )
     }

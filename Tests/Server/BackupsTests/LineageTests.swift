@@ -5,7 +5,11 @@ import Testing
 @Suite("What two clusters have in common that were restored")
 struct LineageTests {
     private func restored(_ history: UInt64, at end: UInt64) -> BackupManifest.Restored {
-        .init(history: history, moment: end, ends: [PartitionID(1): LogIndex(end)])
+        .init(
+            history: history,
+            moment: WallTime(milliseconds: end),
+            ends: [PartitionID(1): LogIndex(end)]
+        )
     }
 
     private func common(

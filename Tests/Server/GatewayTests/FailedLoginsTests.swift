@@ -1,4 +1,6 @@
 import Gateway
+import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Failed logins")
@@ -7,10 +9,11 @@ struct FailedLoginsTests {
     func bounded() {
         var failures = FailedLogins()
         for one in 0..<5_000 as Range<UInt64> {
-            failures.add(1, .init(time: one / 20 * 60_000, user: "@\(one):t", network: "\(one)"))
+            let time = WallTime(milliseconds: one / 20 * 60_000)
+            failures.add(1, .init(time: time, user: "@\(one):t", network: "\(one)"))
         }
         #expect(failures.take(at: 59_999).isEmpty)
-        let counted = failures.take(at: .max)
+        let counted = failures.take(at: .distantFuture)
         #expect(counted.count == 2 * FailedLogins.sourcesMax + 1)
         #expect(counted.values.reduce(0, +) == 5_000)
     }

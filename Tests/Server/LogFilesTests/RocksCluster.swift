@@ -4,6 +4,7 @@ import Homeserver
 import KeyValue
 import Keyspace
 import LogFiles
+import MatrixModel
 import MessageLog
 import MultiRaft
 import Partitions
@@ -11,6 +12,7 @@ import Primitives
 import Projections
 import RocksKeyValue
 import Synchronization
+import TestLiterals
 
 /// Three nodes that were founded together, each on databases of its own as a start opens them, stepped in
 /// one thread on a time that the test makes up.
@@ -145,9 +147,12 @@ final class RocksCluster {
             ring: ring,
             entropy: { world.random($0) },
             time: NodeTime(
-                monotonic: { world.nanoseconds.load(ordering: .relaxed) },
+                monotonic: {
+                    MonotonicTime(nanoseconds: world.nanoseconds.load(ordering: .relaxed))
+                },
                 wall: {
-                    1_700_000_000_000 + world.nanoseconds.load(ordering: .relaxed) / 1_000_000
+                    let elapsed = world.nanoseconds.load(ordering: .relaxed) / 1_000_000
+                    return WallTime(milliseconds: 1_700_000_000_000 + elapsed)
                 }
             ),
             writeMark: { _ in },
@@ -232,7 +237,7 @@ final class RocksCluster {
         var waiting: [Int: (Command, PartitionID)] = [:]
         for partition in partitions {
             for number in 0..<count {
-                let alias = "#\(name)-\(number)-" + String(repeating: "x", count: 120)
+                let alias: RoomAlias = "#\(name)-\(number)-\(String(repeating: "x", count: 120))"
                 let action = ReserveAlias(alias: alias, roomID: "!r", creator: "@a", confirm: true)
                 let command = Command(
                     id: CommandID(high: world.chance.withLock { $0.next() }, low: 0),

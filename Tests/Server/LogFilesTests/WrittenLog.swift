@@ -133,7 +133,7 @@ final class WrittenLog {
                 found,
                 promised: mark.expectation(for: partition),
                 identity: nil,
-                wallMilliseconds: 1_000_000
+                now: WallTime(milliseconds: 1_000_000)
             ) { try copy.store.write($0, sync: true) }
             mark.set(log.markEntry)
         }

@@ -1,5 +1,7 @@
+import MatrixModel
 import Media
 import Synchronization
+import TestLiterals
 import Testing
 import Threads
 
@@ -38,7 +40,7 @@ struct SharedJobsTests {
         defer { jobs.stop() }
         await withTaskGroup { group in
             group.addTask {
-                await jobs.outcome(of: "first", for: "anna") {
+                await jobs.outcome(of: "first", for: "@anna:example.org") {
                     gate.pass()
                     return "first"
                 }
@@ -46,7 +48,7 @@ struct SharedJobsTests {
             await gate.reached()
             for number in 1...20 {
                 group.addTask {
-                    await jobs.outcome(of: "\(number)", for: "anna") {
+                    await jobs.outcome(of: "\(number)", for: "@anna:example.org") {
                         diary.note("anna")
                         return ""
                     }
@@ -54,7 +56,7 @@ struct SharedJobsTests {
             }
             while jobs.waiting < 20 { await Task.yield() }
             group.addTask {
-                await jobs.outcome(of: "other", for: "ben") {
+                await jobs.outcome(of: "other", for: "@ben:example.org") {
                     diary.note("ben")
                     return ""
                 }
@@ -72,7 +74,7 @@ struct SharedJobsTests {
         defer { jobs.stop() }
         let said = await withTaskGroup(of: String?.self) { group in
             group.addTask {
-                await jobs.outcome(of: "first", for: "anna") {
+                await jobs.outcome(of: "first", for: "@anna:example.org") {
                     gate.pass()
                     return "same"
                 }
@@ -80,7 +82,7 @@ struct SharedJobsTests {
             await gate.reached()
             for (count, person) in ["anna", "ben", "anna", "cleo"].enumerated() {
                 group.addTask {
-                    await jobs.outcome(of: "picture", for: person) {
+                    await jobs.outcome(of: "picture", for: "@\(person):example.org") {
                         diary.note(person)
                         return "same"
                     }
@@ -102,21 +104,23 @@ struct SharedJobsTests {
         let (jobs, gate) = (jobs(personMax: 2), Gate())
         await withTaskGroup { group in
             group.addTask {
-                await jobs.outcome(of: "first", for: "anna") {
+                await jobs.outcome(of: "first", for: "@anna:example.org") {
                     gate.pass()
                     return "done"
                 }
             }
             await gate.reached()
             for number in 1...2 {
-                group.addTask { await jobs.outcome(of: "\(number)", for: "anna") { "" } }
+                group.addTask {
+                    await jobs.outcome(of: "\(number)", for: "@anna:example.org") { "" }
+                }
             }
             while jobs.waiting < 2 { await Task.yield() }
-            #expect(await jobs.outcome(of: "3", for: "anna") { "" } == nil)
-            group.addTask { await jobs.outcome(of: "3", for: "ben") { "" } }
+            #expect(await jobs.outcome(of: "3", for: "@anna:example.org") { "" } == nil)
+            group.addTask { await jobs.outcome(of: "3", for: "@ben:example.org") { "" } }
             while jobs.waiting < 3 { await Task.yield() }
             jobs.stop()
-            #expect(await jobs.outcome(of: "4", for: "ben") { "" } == nil)
+            #expect(await jobs.outcome(of: "4", for: "@ben:example.org") { "" } == nil)
             gate.opened.signal()
             let said = await group.reduce(into: [String?]()) { $0.append($1) }
             #expect(said.compactMap { $0 } == ["done"] && said.count == 4)

@@ -1,6 +1,7 @@
 import Egress
 import Encryption
 import MatrixModel
+import Primitives
 import Synchronization
 import Testing
 
@@ -16,8 +17,8 @@ struct OpenIDClientTests {
         let passed = Mutex<UInt64>(0)
         var clocks: OpenIDClient.Clocks {
             var clocks = OpenIDClient.Clocks()
-            clocks.wall = { beganAt + self.passed.withLock { $0 } }
-            clocks.monotonic = { self.passed.withLock { $0 } }
+            clocks.wall = { WallTime(milliseconds: beganAt + self.passed.withLock { $0 }) }
+            clocks.monotonic = { MonotonicTime(milliseconds: self.passed.withLock { $0 }) }
             return clocks
         }
     }
@@ -29,7 +30,7 @@ struct OpenIDClientTests {
         let signer = Signer()
         let login = OpenIDLogin(
             at: "company",
-            now: beganAt,
+            now: WallTime(milliseconds: beganAt),
             secret: [UInt8](repeating: 9, count: 32)
         )
 
@@ -141,7 +142,7 @@ struct OpenIDClientTests {
         try await withScene { scene in
             let other = OpenIDLogin(
                 at: "other",
-                now: Self.beganAt,
+                now: WallTime(milliseconds: Self.beganAt),
                 secret: [UInt8](repeating: 9, count: 32)
             )
             await #expect(throws: OpenIDFailure.refused(.provider)) {

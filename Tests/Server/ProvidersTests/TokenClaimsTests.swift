@@ -1,4 +1,5 @@
 import MatrixModel
+import Primitives
 import Testing
 
 import Providers
@@ -9,7 +10,7 @@ struct TokenClaimsTests {
     private static let provider: OpenIDProvider = provider()
     private static let login = OpenIDLogin(
         at: "company",
-        now: UInt64(now) * 1_000,
+        now: WallTime(milliseconds: UInt64(now) * 1_000),
         secret: [UInt8](repeating: 7, count: 32)
     )
 
@@ -98,7 +99,7 @@ struct TokenClaimsTests {
         let login = OpenIDLogin(
             at: "company",
             isAnew: true,
-            now: UInt64(Self.now) * 1_000,
+            now: WallTime(milliseconds: UInt64(Self.now) * 1_000),
             secret: [UInt8](repeating: 7, count: 32)
         )
         for time in [nil, Self.second(-61)] as [JSONValue?] {

@@ -3,12 +3,13 @@ import MatrixModel
 import Primitives
 import Reading
 import Synchronization
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
-private let carol = "@carol:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
+private let carol: UserID = "@carol:t"
 
 @Suite("What is told with an event")
 struct AggregationTests {
@@ -21,13 +22,13 @@ struct AggregationTests {
 
     private func relate(
         _ world: SyncWorld,
-        _ kind: String,
-        _ target: String,
-        by sender: String = alice,
-        type: String = "m.room.message",
+        _ kind: ByteString,
+        _ target: EventID,
+        by sender: UserID = alice,
+        type: ByteString = "m.room.message",
         _ content: String = #"{"body":"* new","m.new_content":{"body":"new"}}"#
-    ) -> String {
-        world.clock.withLock { $0 += 10 }
+    ) -> EventID {
+        world.clock.withLock { $0 = $0.adding(milliseconds: 10) }
         let event = world.draft(
             room,
             sender,
@@ -41,8 +42,8 @@ struct AggregationTests {
 
     private func event(
         _ world: SyncWorld,
-        _ id: String,
-        for user: String = carol
+        _ id: EventID,
+        for user: UserID = carol
     ) async throws -> JSONView? {
         let requester = world.user(user)
         let bytes = try await world.latest.event(roomID: room, eventID: id, by: requester)
@@ -60,13 +61,13 @@ struct AggregationTests {
         _ = relate(world, "m.replace", original, #"{"body":"without new content"}"#)
         let edit = relate(world, "m.replace", second)
         let told = try await event(world, original)?["m.replace"]
-        #expect(told?["event_id"]?.string == second)
+        #expect(told?["event_id"]?.string == second.raw)
         #expect(told?.at("content", "m.new_content", "body")?.string == "new")
-        #expect(told?["room_id"]?.string == room)
+        #expect(told?["room_id"]?.string == room.raw)
         #expect(try await event(world, second) == nil, "an edit has no edits")
         #expect(edit != second)
         world.redact(room, alice, second)
-        #expect(try await event(world, original)?.at("m.replace", "event_id")?.string == first)
+        #expect(try await event(world, original)?.at("m.replace", "event_id")?.string == first.raw)
         world.redact(room, alice, original)
         #expect(try await event(world, original) == nil)
     }
@@ -76,9 +77,9 @@ struct AggregationTests {
         let world = world()
         let original = world.send(room, alice, "old")
         let first = relate(world, "m.replace", original)
-        world.clock.withLock { $0 -= 300 }
+        world.clock.withLock { $0 = $0.subtracting(milliseconds: 300) }
         _ = relate(world, "m.replace", original)
-        #expect(try await event(world, original)?.at("m.replace", "event_id")?.string == first)
+        #expect(try await event(world, original)?.at("m.replace", "event_id")?.string == first.raw)
     }
 
     @Test("Encrypted events are edited too: their new content is inside")
@@ -94,7 +95,7 @@ struct AggregationTests {
             #"{"ciphertext":"y"}"#
         )
         let told = try await event(world, secret.eventID)
-        #expect(told?.at("m.replace", "event_id")?.string == edit)
+        #expect(told?.at("m.replace", "event_id")?.string == edit.raw)
     }
 
     @Test("References are told by their IDs, reactions not at all")
@@ -117,10 +118,10 @@ struct AggregationTests {
         let one = relate(world, "m.thread", root, by: bob)
         let two = relate(world, "m.thread", root, by: alice)
         let edit = relate(world, "m.replace", two, by: alice)
-        func check(_ user: String, _ count: Int64?, _ latest: String?, own: Bool?) async throws {
+        func check(_ user: UserID, _ count: Int64?, _ latest: EventID?, own: Bool?) async throws {
             let thread = try await event(world, root, for: user)?["m.thread"]
             #expect(thread?["count"]?.integer == count)
-            #expect(thread?.at("latest_event", "event_id")?.string == latest)
+            #expect(thread?.at("latest_event", "event_id")?.string == latest?.raw)
             #expect(thread?["current_user_participated"]?.bool == own)
         }
         try await check(alice, 2, two, own: true)
@@ -128,7 +129,7 @@ struct AggregationTests {
         try await check(carol, 2, two, own: false)
         let thread = try await event(world, root)?["m.thread"]
         let latest = thread?.at("latest_event", "unsigned", "m.relations", "m.replace")
-        #expect(latest?["event_id"]?.string == edit)
+        #expect(latest?["event_id"]?.string == edit.raw)
 
         world.setAccountData(carol, "m.ignored_user_list", #"{"ignored_users":{"\#(alice)":{}}}"#)
         try await check(carol, 1, one, own: false)
@@ -149,9 +150,9 @@ struct AggregationTests {
         _ = relate(world, "m.replace", root)
         _ = relate(world, "m.thread", root, by: bob)
         let told = try await event(world, root)
-        #expect(told?.at("m.replace", "event_id")?.string == first)
+        #expect(told?.at("m.replace", "event_id")?.string == first.raw)
         #expect(told?.at("m.thread", "count")?.integer == 1)
-        #expect(told?.at("m.thread", "latest_event", "event_id")?.string == reply)
+        #expect(told?.at("m.thread", "latest_event", "event_id")?.string == reply.raw)
         #expect(try await event(world, root, for: bob)?.at("m.thread", "count")?.integer == 2)
     }
 
@@ -168,7 +169,7 @@ struct AggregationTests {
             } ?? []
         }
         let page = try await world.messages(user, room, limit: 2)
-        #expect(edits(page["chunk"]) == [nil, edit])
+        #expect(edits(page["chunk"]) == [nil, edit.raw])
         let context = try await world.latest.context(
             roomID: room,
             eventID: root,
@@ -184,7 +185,7 @@ struct AggregationTests {
         let short = #"{"room":{"timeline":{"limit":2}}}"#
         let limited = try world.sync(user, filter: short).joined(room)?["timeline"]
         #expect(limited?["limited"]?.bool == true)
-        #expect(edits(limited?["events"]) == [edit, nil])
+        #expect(edits(limited?["events"]) == [edit.raw, nil])
         let next = try world.sync(user, since: since).joined(room)?["timeline"]
         #expect(edits(next?["events"]) == [nil], "who gets everything puts it together")
     }
@@ -194,7 +195,7 @@ struct AggregationTests {
     private func relations(
         _ world: SyncWorld,
         _ request: RelationsRequest,
-        by user: String = carol
+        by user: UserID = carol
     ) async throws -> JSONView {
         let bytes = try await world.latest.relations(request, by: world.user(user))
         return try JSONDocument(parsing: bytes).root
@@ -239,7 +240,7 @@ struct AggregationTests {
         for dir in ["b", "f"] {
             var request = RelationsRequest(roomID: room, eventID: root, kind: "m.thread")
             (request.dir, request.limit) = (dir, "2")
-            var seen: [String] = []
+            var seen: [EventID] = []
             var pages = 0
             repeat {
                 let page = try await relations(world, request)
@@ -257,7 +258,7 @@ struct AggregationTests {
 
     private func threads(
         _ world: SyncWorld,
-        by user: String = carol,
+        by user: UserID = carol,
         include: String? = nil,
         from: String? = nil,
         limit: String? = nil

@@ -5,10 +5,11 @@ import Primitives
 import Reading
 import Sync
 import Synchronization
+import TestLiterals
 import Testing
 
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 @Suite("Syncing at whichever node")
 struct ChangingNodesTests {
@@ -18,8 +19,8 @@ struct ChangingNodesTests {
         let ahead: FollowingNode
         let behind: FollowingNode
         let user: Requester
-        let home: String
-        let away: String
+        let home: RoomID
+        let away: RoomID
 
         init() {
             user = world.user(alice)
@@ -34,13 +35,13 @@ struct ChangingNodesTests {
         }
 
         /// A name for a new room in another partition than her account's.
-        var newRoomApart: String {
-            (0...).lazy.map { "!new\($0):t" }
+        var newRoomApart: RoomID {
+            (0...).lazy.map { RoomID(trusted: "!new\($0):t") }
                 .first { world.map.partition(of: $0) != world.map.partition(of: alice) }!
         }
     }
 
-    private func bodies(_ answer: JSONView?, _ room: String) -> [String] {
+    private func bodies(_ answer: JSONView?, _ room: RoomID) -> [String] {
         answer?.joined(room)?.at("timeline", "events").bodies ?? []
     }
 
@@ -176,7 +177,7 @@ struct ChangingNodesTests {
         let scene = Scene()
         let nodes = [scene.ahead, scene.behind]
         let now = scene.world.clock.withLock { $0 }
-        func tell(until end: UInt64?) {
+        func tell(until end: WallTime?) {
             for node in nodes {
                 node.feed.setTyping(roomID: scene.away, userID: bob, until: end, now: now)
             }
@@ -189,16 +190,21 @@ struct ChangingNodesTests {
                 .first { $0["type"]?.string == "m.typing" }?
                 .at("content", "user_ids")?.strings
         }
-        tell(until: now + 30_000)
-        #expect(try typists(at: scene.behind) == [bob])
+        tell(until: now.adding(milliseconds: 30_000))
+        #expect(try typists(at: scene.behind) == [bob.raw])
         #expect(try typists(at: scene.ahead) == nil)
         #expect(try typists(at: scene.behind) == nil)
         tell(until: nil)
         #expect(try typists(at: scene.ahead) == [])
         #expect(try typists(at: scene.behind) == nil)
         // What the other never heard of is over there.
-        scene.ahead.feed.setTyping(roomID: scene.away, userID: bob, until: now + 30_000, now: now)
-        #expect(try typists(at: scene.ahead) == [bob])
+        scene.ahead.feed.setTyping(
+            roomID: scene.away,
+            userID: bob,
+            until: now.adding(milliseconds: 30_000),
+            now: now
+        )
+        #expect(try typists(at: scene.ahead) == [bob.raw])
         #expect(try typists(at: scene.behind) == [])
     }
 
@@ -231,18 +237,18 @@ private struct RoamingStory {
     private let nodes: [FollowingNode]
     private let user: Requester
     private var chance: SeededGenerator
-    private var rooms: [String] = []
+    private var rooms: [RoomID] = []
     /// Rooms that she is in, as the rooms have it.
-    private var isIn: Set<String> = []
-    private var joins: [String: Int] = [:]
-    private var leaves: [String: Int] = [:]
+    private var isIn: Set<RoomID> = []
+    private var joins: [RoomID: Int] = [:]
+    private var leaves: [RoomID: Int] = [:]
 
     // What she has heard.
     private var since: String?
-    private var timelines: [String: [String]] = [:]
-    private var told: Set<String> = []
-    private var beginnings: [String: Int] = [:]
-    private var endings: [String: Int] = [:]
+    private var timelines: [RoomID: [EventID]] = [:]
+    private var told: Set<RoomID> = []
+    private var beginnings: [RoomID: Int] = [:]
+    private var endings: [RoomID: Int] = [:]
 
     init(seed: UInt64) {
         chance = SeededGenerator(seed: seed)
@@ -258,7 +264,7 @@ private struct RoamingStory {
     mutating func goOn() throws {
         switch chance.next() % 16 {
         case 0 where rooms.count < 12:
-            let room = "!r\(rooms.count):t"
+            let room: RoomID = "!r\(rooms.count):t"
             world.room(room, by: bob)
             rooms.append(room)
             join(room)
@@ -271,14 +277,15 @@ private struct RoamingStory {
         case 3 where !rooms.isEmpty:
             let room = pick(rooms)
             if !isIn.contains(room) { world.member(room, alice, "invite", by: bob) }
-        case 4: world.setAccountData(alice, "org.x", "{}", in: pick(rooms + [""]))
+        case 4:
+            world.setAccountData(alice, "org.x", "{}", in: pick(rooms.map(Optional.some) + [nil]))
         case 5...8 where !rooms.isEmpty: world.send(pick(rooms), bob, "hello")
         case 9...12: try sync()
         default: pick(nodes).advance(pick(world.map.all), by: Int(chance.next() % 4))
         }
     }
 
-    private mutating func join(_ room: String) {
+    private mutating func join(_ room: RoomID) {
         guard isIn.insert(room).inserted else { return }
         joins[room, default: 0] += 1
         world.member(room, alice, "join")
@@ -328,11 +335,12 @@ private struct RoamingStory {
         }
     }
 
-    private func sections(_ kind: String, _ answer: JSONView) -> [(room: String, JSONView)] {
-        answer.at("rooms", kind).map { $0.members.map { ($0.key, $0.value) } } ?? []
+    private func sections(_ kind: String, _ answer: JSONView) -> [(room: RoomID, JSONView)] {
+        answer.at("rooms", kind).map { $0.members.map { (RoomID(trusted: $0.key), $0.value) } }
+            ?? []
     }
 
-    private mutating func take(_ section: JSONView, of room: String) {
+    private mutating func take(_ section: JSONView, of room: RoomID) {
         let events = section.at("timeline", "events")
         #expect(section.at("timeline", "limited")?.bool != true)
         if events.types.first == "m.room.create" {

@@ -4,11 +4,12 @@ import MatrixModel
 import Primitives
 import Reading
 import Sync
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 @Suite("Out of a room")
 struct DepartureTests {
@@ -27,7 +28,7 @@ struct DepartureTests {
         world.member(room, "@early:t", "leave")
         world.member(room, "@late:t", "join")
         let told = try world.sync(user, since: since)
-        #expect(told.at("device_lists", "left")?.strings == [alice, "@early:t"])
+        #expect(told.at("device_lists", "left")?.strings == [alice.raw, "@early:t"])
         // It says that it knows more of the other room than this node: the ban waits behind that room's record.
         let old = try #require(StreamToken(since))
         let ahead = StreamToken.Position(world.map.partition(of: other), LogIndex(1_000_000))

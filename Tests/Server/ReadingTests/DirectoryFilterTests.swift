@@ -1,5 +1,7 @@
 import MatrixModel
+import Primitives
 import Reading
+import TestLiterals
 import Testing
 
 @Suite("Filters of the room directory")

@@ -22,7 +22,7 @@ final class FollowingNode: @unchecked Sendable {
     private var timers: [@Sendable () -> Void] = []
     /// Whether leaders of other nodes answer it.
     var isInTouch = true
-    private var fresh: [PartitionID: UInt64] = [:]
+    private var fresh: [PartitionID: MonotonicTime] = [:]
 
     /// - Parameter isAlone: It is never behind: nothing is answered elsewhere.
     init(_ world: SyncWorld, isAlone: Bool = true) {
@@ -37,14 +37,18 @@ final class FollowingNode: @unchecked Sendable {
                 guard isInTouch else { return }
                 for partition in partitions {
                     advance(partition)
-                    fresh[partition] = 1
+                    fresh[partition] = MonotonicTime(nanoseconds: 1)
                 }
                 done(nil)
             },
             look: { [unowned self] in look() },
             now: { world.clock.withLock { $0 } },
             currency: isAlone
-                ? .alone : Currency(now: { 1 }, fresh: { [unowned self] in fresh })
+                ? .alone
+                : Currency(
+                    now: { MonotonicTime(nanoseconds: 1) },
+                    fresh: { [unowned self] in fresh }
+                )
         )
         waiter = SyncWaiter(
             service: service,

@@ -1,12 +1,14 @@
 import MatrixModel
+import Primitives
 import Reading
+import TestLiterals
 import Testing
 
 /// `SyncWorld` does not validate identifiers. A user or a room can therefore have an oversized ID here,
 /// which shows whether the matching entry in the account data was discarded.
 @Suite("Oversized identifiers in account data")
 struct IdentifierLimitTests {
-    private let alice = "@alice:t"
+    private let alice: UserID = "@alice:t"
 
     private func identifier(_ sigil: String, bytes: Int) -> String {
         sigil + String(repeating: "a", count: bytes - 3) + ":t"
@@ -15,7 +17,8 @@ struct IdentifierLimitTests {
     @Test("The ignore list discards a user ID of more than 255 bytes", arguments: [255, 256])
     func ignoreList(bytes: Int) throws {
         let world = SyncWorld()
-        let (user, room, sender) = (world.user(alice), "!r:t", identifier("@", bytes: bytes))
+        let (user, room) = (world.user(alice), "!r:t" as RoomID)
+        let sender = UserID(trusted: identifier("@", bytes: bytes))
         world.room(room, by: alice)
         world.member(room, sender, "join")
         world.setAccountData(alice, "m.ignored_user_list", #"{"ignored_users":{"\#(sender)":{}}}"#)
@@ -28,7 +31,7 @@ struct IdentifierLimitTests {
     @Test("`m.direct` discards a room ID of more than 255 bytes", arguments: [255, 256])
     func directRooms(bytes: Int) throws {
         let world = SyncWorld()
-        let (user, room) = (world.user(alice), identifier("!", bytes: bytes))
+        let (user, room) = (world.user(alice), RoomID(trusted: identifier("!", bytes: bytes)))
         world.room(room, by: alice)
         world.setAccountData(alice, "m.direct", #"{"@bob:t":["\#(room)"]}"#)
         let request = """

@@ -1,12 +1,14 @@
 import Homeserver
 import MatrixModel
+import Primitives
 import Reading
 import Synchronization
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 @Suite("The cost of unread counts and notifications")
 struct NotificationCostTests {
@@ -24,7 +26,7 @@ struct NotificationCostTests {
 
     /// Gives Bob 2,496 conditions on the event type, and sends events with a long type that notify him.
     @discardableResult
-    private func sendCostlyEvents(_ count: Int) -> [String] {
+    private func sendCostlyEvents(_ count: Int) -> [EventID] {
         let condition = #"{"kind":"event_match","key":"type","pattern":"*"}"#
         let conditions = Array(repeating: condition, count: 32).joined(separator: ",")
         setRules(
@@ -34,8 +36,13 @@ struct NotificationCostTests {
             }
         )
         return (0..<count).map { _ in
-            world.clock.withLock { $0 += 1 }
-            let event = world.draft(room, alice, String(repeating: "t", count: 255), "{}")
+            world.clock.withLock { $0 = $0.adding(milliseconds: 1) }
+            let event = world.draft(
+                room,
+                alice,
+                ByteString(String(repeating: "t", count: 255)),
+                "{}"
+            )
             world.append(event, to: room)
             return event.eventID
         }
@@ -57,8 +64,10 @@ struct NotificationCostTests {
         return try JSONDocument(parsing: bytes).root
     }
 
-    private func eventIDs(_ page: JSONView) -> [String] {
-        page["notifications"]?.elements.compactMap { $0.at("event", "event_id")?.string } ?? []
+    private func eventIDs(_ page: JSONView) -> [EventID] {
+        page["notifications"]?.elements.compactMap {
+            $0.at("event", "event_id")?.string.map(EventID.init(trusted:))
+        } ?? []
     }
 
     @Test("Conditions that read no content use up the budget of an unread count")
@@ -75,7 +84,7 @@ struct NotificationCostTests {
 
     @Test("All rooms of a sync share one budget, and the next sync completes the counts")
     func sharedBudget() throws {
-        let rooms = (0..<8).map { "!s\($0):t" }
+        let rooms = (0..<8).map { RoomID(trusted: "!s\($0):t") }
         let pattern = String(repeating: "é", count: 85)
         let condition = #"{"kind":"event_match","key":"content.other","pattern":"*\#(pattern)"}"#
         setRules(
@@ -119,13 +128,13 @@ struct NotificationCostTests {
 
     @Test("Notifications of several rooms are merged newest first")
     func order() async throws {
-        let rooms = (0..<5).map { "!o\($0):t" }
+        let rooms = (0..<5).map { RoomID(trusted: "!o\($0):t") }
         for room in rooms {
             world.room(room, by: alice)
             world.member(room, bob, "join")
         }
         let sent = [3, 0, 0, 4, 1, 3, 2, 2, 0, 4, 1, 1, 3].map { index in
-            world.clock.withLock { $0 += 1 }
+            world.clock.withLock { $0 = $0.adding(milliseconds: 1) }
             return world.send(rooms[index], alice, "hello")
         }
         let all = try page(await world.latest)
@@ -143,8 +152,8 @@ struct NotificationCostTests {
                 "reply",
                 relation: Relation(kind: "m.thread", eventID: root)
             )
-            world.receipt(room, bob, reply, thread: root)
-            world.clock.withLock { $0 += 1 }
+            world.receipt(room, bob, reply, thread: ByteString(root))
+            world.clock.withLock { $0 = $0.adding(milliseconds: 1) }
         }
         let view = try await world.latest
         let read = try page(view)["notifications"]?.elements.map { $0["read"]?.bool }

@@ -5,16 +5,17 @@ import Primitives
 import Reading
 import Sync
 import Synchronization
+import TestLiterals
 import Testing
 
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 /// What is damaged is missing from an answer. It is not told as gone.
 @Suite("Reading while a partition is out of service")
 struct OutOfServiceTests {
     /// A room that lives apart from her account, and one that lives with it.
-    private func prepared() -> (SyncWorld, Requester, away: String, home: String) {
+    private func prepared() -> (SyncWorld, Requester, away: RoomID, home: RoomID) {
         let world = SyncWorld()
         let user = world.user(alice)
         let away = world.neighbour(of: alice, apart: true)
@@ -45,7 +46,7 @@ struct OutOfServiceTests {
     func newRoom() throws {
         let (world, user, away, home) = prepared()
         let first = try world.sync(user).nextBatch
-        let new = (0...).lazy.map { "!new\($0):t" }.first {
+        let new = (0...).lazy.map { RoomID(trusted: "!new\($0):t") }.first {
             world.map.partition(of: $0) == world.map.partition(of: away)
         }!
         world.room(new, by: alice)
@@ -83,7 +84,7 @@ struct OutOfServiceTests {
         let bytes = try await world.latest.publicRooms(PublicRoomsRequest())
         let listed = try JSONDocument(parsing: bytes).root["chunk"]?.elements
             .compactMap { $0["room_id"]?.string }
-        #expect(listed == [home])
+        #expect(listed == [home.raw])
     }
 
     @Test("A first sync waits for the others only: nobody could answer for it")

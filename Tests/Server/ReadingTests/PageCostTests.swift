@@ -1,11 +1,13 @@
 import Homeserver
 import MatrixModel
+import Primitives
 import Reading
 import Synchronization
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
 
 @Suite("The cost of pages of events")
 struct PageCostTests {
@@ -21,10 +23,10 @@ struct PageCostTests {
     @discardableResult
     private func relate(
         _ world: SyncWorld,
-        _ kind: String,
-        to target: String,
+        _ kind: ByteString,
+        to target: EventID,
         bytes: Int = 1
-    ) -> String {
+    ) -> EventID {
         let content = #"{"body":"\#(String(repeating: "a", count: bytes))","m.new_content":{}}"#
         let event = world.draft(
             room,
@@ -66,7 +68,7 @@ struct PageCostTests {
         let world = world(pageBytes: 25_000)
         let originals = (0..<9).map { _ in world.send(room, alice, "old") }
         let edits = originals.map { relate(world, "m.replace", to: $0, bytes: 10_000) }
-        var received: [String] = []
+        var received: [EventID] = []
         var from: String?
         repeat {
             let page = try await world.messages(

@@ -1,5 +1,6 @@
 import Primitives
 import Reading
+import TestLiterals
 import Testing
 
 @Suite("The states of a long poll")

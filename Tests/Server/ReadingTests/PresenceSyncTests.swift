@@ -1,14 +1,16 @@
 import MatrixModel
 import MultiRaft
+import Primitives
 import Reading
 import Sync
 import Synchronization
+import TestLiterals
 import Testing
 
-private let alice = "@alice:t"
-private let bob = "@bob:t"
-private let carl = "@carl:t"
-private let room = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
+private let carl: UserID = "@carl:t"
+private let room: RoomID = "!r:t"
 
 @Suite("Presence in syncs")
 struct PresenceSyncTests {
@@ -25,14 +27,14 @@ struct PresenceSyncTests {
 
     private func pass(_ world: SyncWorld, seconds: UInt64) {
         for _ in 0..<seconds {
-            world.clock.withLock { $0 += 1_000 }
+            world.clock.withLock { $0 = $0.adding(milliseconds: 1_000) }
             world.service.turnPresence()
         }
     }
 
     private func say(
         _ world: SyncWorld,
-        _ user: String,
+        _ user: UserID,
         _ presence: Presence,
         _ status: String = ""
     ) {
@@ -54,7 +56,7 @@ struct PresenceSyncTests {
         let world = world()
         say(world, bob, .online, "in the garden")
         let first = try world.sync(world.user(alice))
-        #expect(told(first) == [bob: "online"])
+        #expect(told(first) == [bob.raw: "online"])
         let event = try #require(first.at("presence", "events")?.elements.first { _ in true })
         #expect(event["type"]?.string == "m.presence")
         #expect(event["content"]?["status_msg"]?.string == "in the garden")
@@ -66,7 +68,9 @@ struct PresenceSyncTests {
         #expect(quiet["presence"] == nil)
         #expect(quiet.nextBatch == first.nextBatch)
         say(world, bob, .offline)
-        #expect(try told(world.sync(world.user(alice), since: quiet.nextBatch)) == [bob: "offline"])
+        #expect(
+            try told(world.sync(world.user(alice), since: quiet.nextBatch)) == [bob.raw: "offline"]
+        )
         #expect(try told(world.sync(world.user(alice))).isEmpty, "who is new needs no word of it")
     }
 
@@ -77,7 +81,7 @@ struct PresenceSyncTests {
         let first = try world.sync(world.user(carl))
         world.member(room, carl, "join")
         let joined = try world.sync(world.user(carl), since: first.nextBatch)
-        #expect(told(joined) == [bob: "online"])
+        #expect(told(joined) == [bob.raw: "online"])
         world.member(room, carl, "leave")
         say(world, bob, .unavailable)
         #expect(try told(world.sync(world.user(carl), since: joined.nextBatch)).isEmpty)
@@ -96,7 +100,7 @@ struct PresenceSyncTests {
         let since = try world.sync(world.user(alice), filter: filter).nextBatch
         say(world, bob, .online)
         let answer = try world.sync(world.user(alice), since: since, filter: filter)
-        #expect(told(answer) == (isTold ? [bob: "online"] : [:]))
+        #expect(told(answer) == (isTold ? [bob.raw: "online"] : [:]))
     }
 
     @Test("Nobody is told of those whom they ignore")

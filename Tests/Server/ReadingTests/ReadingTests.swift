@@ -2,14 +2,16 @@ import Homeserver
 import KeyValue
 import Keyspace
 import MatrixModel
+import Primitives
 import Projections
 import Reading
 import Synchronization
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 @Suite("Reading")
 struct ReadingTests {
@@ -23,8 +25,8 @@ struct ReadingTests {
         let user = world.user(alice)
         world.room(room, by: alice)
         for number in 0..<23 { world.send(room, alice, "\(number)") }
-        func walk(_ dir: String) async throws -> [String] {
-            var found: [String] = []
+        func walk(_ dir: String) async throws -> [EventID] {
+            var found: [EventID] = []
             var from: String? = ""
             while let token = from {
                 let page = try await world.messages(user, room, from: token, dir: dir, limit: limit)
@@ -48,7 +50,7 @@ struct ReadingTests {
         let filter = #"{"senders":["@bob:t"],"types":["m.room.message"],"lazy_load_members":true}"#
         let first = try await world.messages(user, room, limit: 3, filter: filter)
         #expect(first["chunk"].bodies == ["15", "10", "5"])
-        #expect(first["state"]?.elements.compactMap { $0["state_key"]?.string } == [bob])
+        #expect(first["state"]?.elements.compactMap { $0["state_key"]?.string } == [bob.raw])
         let second = try await world.messages(
             user,
             room,
@@ -80,9 +82,9 @@ struct ReadingTests {
         let whole = try parse(await world.latest.event(roomID: room, eventID: event, by: user))
         #expect(whole["content"]?.count == 0)
         #expect(
-            whole.at("unsigned", "redacted_because", "content", "redacts")?.string == event
+            whole.at("unsigned", "redacted_because", "content", "redacts")?.string == event.raw
         )
-        #expect(whole.at("unsigned", "redacted_because", "redacts")?.string == event)
+        #expect(whole.at("unsigned", "redacted_because", "redacts")?.string == event.raw)
         let timeline = try world.sync(user, since: since).joined(room)?.at("timeline", "events")
         #expect(timeline.bodies == [])
         #expect(try await world.messages(user, room)["chunk"].bodies == [])
@@ -170,12 +172,12 @@ struct ReadingTests {
             await world.latest.stateEvent(
                 roomID: room,
                 type: "m.room.member",
-                stateKey: bob,
+                stateKey: ByteString(bob),
                 format: nil,
                 by: user
             )
         )
-        #expect(content["displayname"]?.string == bob)
+        #expect(content["displayname"]?.string == bob.raw)
         #expect(content["membership"]?.string == "invite")
         #expect(content.isCanonical)
         world.destroyKey(of: bob)
@@ -183,7 +185,7 @@ struct ReadingTests {
             await world.latest.stateEvent(
                 roomID: room,
                 type: "m.room.member",
-                stateKey: bob,
+                stateKey: ByteString(bob),
                 format: "event",
                 by: user
             )
@@ -208,7 +210,7 @@ struct ReadingTests {
             )
         )
         #expect(answer["events_before"].bodies == ["9", "8"])
-        #expect(answer["event"]?["event_id"]?.string == ids[10])
+        #expect(answer["event"]?["event_id"]?.string == ids[10].raw)
         #expect(answer["events_after"].bodies == ["11", "12", "13"])
         #expect(answer["state"]?.count == 5)
         let older = try await world.messages(user, room, from: answer["start"]?.string, limit: 1)
@@ -248,16 +250,16 @@ struct ReadingTests {
                 )
             )["chunk"]!.elements.compactMap { $0["state_key"]?.string }
         }
-        #expect(try await names() == [alice, bob, "@carol:t"])
-        #expect(try await names("join") == [alice, bob])
+        #expect(try await names() == [alice.raw, bob.raw, "@carol:t"])
+        #expect(try await names("join") == [alice.raw, bob.raw])
         #expect(try await names(not: "join") == ["@carol:t"])
-        #expect(try await names("join", not: "invite") == [alice, bob])
-        #expect(try await names("join", not: "join") == [alice, bob, "@carol:t"])
-        #expect(try await names("join", not: "ban") == [alice, bob, "@carol:t"])
-        #expect(try await names(at: before) == [alice])
+        #expect(try await names("join", not: "invite") == [alice.raw, bob.raw])
+        #expect(try await names("join", not: "join") == [alice.raw, bob.raw, "@carol:t"])
+        #expect(try await names("join", not: "ban") == [alice.raw, bob.raw, "@carol:t"])
+        #expect(try await names(at: before) == [alice.raw])
         await #expect(throws: MatrixError.self) { try await names("present") }
         let joined = try parse(await world.latest.joinedMembers(roomID: room, by: user))
-        #expect(joined.at("joined", bob, "display_name")?.string == bob)
+        #expect(joined.at("joined", bob, "display_name")?.string == bob.raw)
         #expect(joined["joined"]?.count == 2)
     }
 
@@ -343,7 +345,7 @@ struct ReadingTests {
     @Test("A page of the directory reads nothing of rooms in which nothing happened")
     func quietDirectory() async throws {
         let world = SyncWorld()
-        for name in ["!a:t", "!b:t"] {
+        for name: RoomID in ["!a:t", "!b:t"] {
             world.room(name, by: alice)
             world.publishRoom(name)
         }
@@ -373,15 +375,15 @@ struct ReadingTests {
         world.redact(room, alice, topic)
         world.send(room, alice, "m")
         let filter = #"{"room":{"timeline":{"limit":1}}}"#
-        func state(_ answer: JSONView, _ type: String) -> JSONView? {
+        func state(_ answer: JSONView, _ type: ByteString) -> JSONView? {
             answer.joined(room)?.at("state", "events")?.elements
-                .first { $0["type"]?.string == type }?["unsigned"]
+                .first { $0["type"]?.string == type.raw }?["unsigned"]
         }
         let gap = try world.sync(user, since: since, filter: filter)
         #expect(state(gap, "m.room.name")?.at("prev_content", "name")?.string == "one")
-        #expect(state(gap, "m.room.topic")?.at("redacted_because", "sender")?.string == alice)
+        #expect(state(gap, "m.room.topic")?.at("redacted_because", "sender")?.string == alice.raw)
         let whole = try world.sync(user, filter: filter)
-        #expect(state(whole, "m.room.topic")?.at("redacted_because", "sender")?.string == alice)
+        #expect(state(whole, "m.room.topic")?.at("redacted_because", "sender")?.string == alice.raw)
         #expect(state(whole, "m.room.name") == nil)
         let events = try parse(await world.latest.state(roomID: room, by: user))
         let own = events.elements.first { $0["type"]?.string == "m.room.topic" }
@@ -398,7 +400,7 @@ struct ReadingTests {
         world.redact(room, alice, early)
         world.member(room, bob, "leave")
         world.redact(room, alice, late)
-        func because(_ event: String) async throws -> JSONView? {
+        func because(_ event: EventID) async throws -> JSONView? {
             try parse(await world.latest.event(roomID: room, eventID: event, by: user))
                 .at("unsigned", "redacted_because")
         }
@@ -434,7 +436,7 @@ struct ReadingTests {
         let user = world.user(alice)
         world.room(room, by: alice)
         let since = try world.sync(user).nextBatch
-        let keys = ["e\u{301}", "\u{e9}"]
+        let keys: [ByteString] = ["e\u{301}", "\u{e9}"]
         #expect(keys[0] == keys[1])
         world.setState(room, alice, "x", #"{"n":0}"#, key: keys[0])
         world.send(room, alice, "in between")

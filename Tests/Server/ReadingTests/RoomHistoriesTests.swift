@@ -3,13 +3,14 @@ import Keyspace
 import MatrixModel
 import Primitives
 import Reading
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
-private let carol = "@carol:t"
-private let dave = "@dave:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
+private let carol: UserID = "@carol:t"
+private let dave: UserID = "@dave:t"
 /// Of the same partition: what is said there moves the end of everybody's history.
 private let neighbour = PartitionMap(count: 4).neighbour(of: room)
 
@@ -38,7 +39,7 @@ struct RoomHistoriesTests {
     /// Does one thing that may happen in a room.
     private func happen(
         _ world: SyncWorld,
-        _ sent: inout [String],
+        _ sent: inout [EventID],
         _ chance: inout SeededGenerator
     ) {
         let who = [alice, bob, carol].randomElement(using: &chance)!
@@ -52,7 +53,9 @@ struct RoomHistoriesTests {
             world.member(room, dave, "join")
         case 3...5:
             guard let target else { break }
-            let kind = ["m.reference", "m.thread", "m.replace"].randomElement(using: &chance)!
+            let kind = (["m.reference", "m.thread", "m.replace"] as [ByteString]).randomElement(
+                using: &chance
+            )!
             let content = #"{"body":"*","m.new_content":{"body":"\#(sent.count)"}}"#
             let relation = Relation(kind: kind, eventID: target)
             let event = world.draft(room, who, "m.room.message", content, relation: relation)
@@ -77,7 +80,7 @@ struct RoomHistoriesTests {
             #"{"ignored_users":{"\#(alice)":{}}}"#
         )
         let readers = [alice, bob, carol, dave].map { world.user($0) }
-        var sent: [String] = []
+        var sent: [EventID] = []
         var tokens: [String?] = [nil, ""]
         for _ in 0..<25 {
             for _ in 0..<Int.random(in: 0...6, using: &chance) { happen(world, &sent, &chance) }
@@ -107,7 +110,7 @@ struct RoomHistoriesTests {
     func oneRead() async throws {
         let world = world()
         for number in 0..<300 { world.send(room, alice, "\(number)") }
-        func reads(_ person: String, limit: Int) async throws -> Int {
+        func reads(_ person: UserID, limit: Int) async throws -> Int {
             let reader = world.user(person)
             let before = world.reads.count
             var from: String? = ""

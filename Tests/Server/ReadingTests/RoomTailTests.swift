@@ -5,11 +5,12 @@ import Primitives
 import Reading
 import Sync
 import Synchronization
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 /// Of the same partition: what is said there moves everybody's place in it.
 private let neighbour = PartitionMap(count: 4).neighbour(of: room)
 
@@ -19,8 +20,8 @@ struct RoomTailTests {
     /// Does one thing that may happen in a room.
     private func happen(
         _ world: SyncWorld,
-        _ people: [String],
-        _ sent: inout [String],
+        _ people: [UserID],
+        _ sent: inout [EventID],
         _ chance: inout SeededGenerator
     ) {
         let who = people.randomElement(using: &chance)!
@@ -31,7 +32,7 @@ struct RoomTailTests {
                 "m.room.message",
                 content,
                 relation: relation,
-                device: "D\(who.dropFirst().prefix(1))",
+                device: "D\(who.raw.dropFirst().prefix(1))",
                 transaction: "t\(sent.count)"
             )
             world.append(event, to: room)
@@ -62,7 +63,9 @@ struct RoomTailTests {
             world.member(room, people.last!, "join")
         case 9:
             guard let event = sent.randomElement(using: &chance) else { break }
-            let kind = ["m.annotation", "m.reference"].randomElement(using: &chance)!
+            let kind = (["m.annotation", "m.reference"] as [ByteString]).randomElement(
+                using: &chance
+            )!
             message(#"{"body":"related"}"#, Relation(kind: kind, eventID: event))
         case 10...12: world.send(neighbour, alice, "elsewhere")
         default: message(#"{"body":"m\#(sent.count)","msgtype":"m.text"}"#)
@@ -95,10 +98,12 @@ struct RoomTailTests {
         ]
         let readers = (0..<20).map { (world.user(people[$0 % 5]), filters[$0 / 4]) }
         var since: [String?] = try readers.map { try world.sync($0, filter: $1).nextBatch }
-        var sent: [String] = []
+        var sent: [EventID] = []
         for _ in 0..<30 {
             // What was written for others is too old then.
-            world.clock.withLock { $0 += UInt64.random(in: 10..<100, using: &chance) }
+            world.clock.withLock {
+                $0 = $0.adding(milliseconds: UInt64.random(in: 10..<100, using: &chance))
+            }
             for _ in 0..<Int.random(in: 1...4, using: &chance) {
                 happen(world, people, &sent, &chance)
             }
@@ -147,7 +152,7 @@ struct RoomTailTests {
                 var answer = (next: place, rooms: JSONView?.none)
                 let reads = try world.reads.during { answer = try ask(place) }
                 place = answer.next
-                let told = answer.rooms?[room]?["timeline"]
+                let told = answer.rooms?.at(room)?["timeline"]
                 #expect((told?["events"] ?? told).bodies == [text])
                 // Who comes for the first time is let in.
                 if text != "one" { #expect(reads == 1) }
@@ -176,7 +181,7 @@ struct RoomTailTests {
             }
             let answer = try world.sync(reader, since: place)
             place = answer.nextBatch
-            let told = answer.at("rooms", "join")?[room]?["timeline"]
+            let told = answer.at("rooms", "join")?.at(room)?["timeline"]
             #expect((told?["events"]).ids.count == 1)
         }
     }
@@ -218,7 +223,9 @@ struct RoomTailTests {
 }
 
 extension PartitionMap {
-    func neighbour(of room: String) -> String {
-        (0...).lazy.map { "!n\($0):t" }.first { partition(of: $0) == partition(of: room) }!
+    func neighbour(of room: RoomID) -> RoomID {
+        (0...).lazy.map { RoomID(trusted: "!n\($0):t") }.first {
+            partition(of: $0) == partition(of: room)
+        }!
     }
 }

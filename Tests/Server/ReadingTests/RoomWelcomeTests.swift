@@ -4,11 +4,12 @@ import Primitives
 import Reading
 import Sync
 import Synchronization
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 private let lazy = #"{"room":{"state":{"lazy_load_members":true},"timeline":{"limit":1}}}"#
 
 /// What a room tells all to whom it is new is what each would have read alone.
@@ -19,8 +20,8 @@ struct RoomWelcomeTests {
     /// Does one thing that may happen in a room.
     private func happen(
         _ world: SyncWorld,
-        _ people: [String],
-        _ sent: inout [String],
+        _ people: [UserID],
+        _ sent: inout [EventID],
         _ chance: inout SeededGenerator
     ) {
         let who = people.randomElement(using: &chance)!
@@ -31,7 +32,7 @@ struct RoomWelcomeTests {
                 "m.room.message",
                 content,
                 relation: relation,
-                device: "D\(who.dropFirst().prefix(1))",
+                device: "D\(who.raw.dropFirst().prefix(1))",
                 transaction: "t\(sent.count)"
             )
             world.append(event, to: room)
@@ -46,7 +47,7 @@ struct RoomWelcomeTests {
         case 3, 4:
             if let event = sent.randomElement(using: &chance) { world.redact(room, who, event) }
         case 5, 6:
-            let type = Bool.random(using: &chance) ? "m.read" : "m.read.private"
+            let type: ByteString = Bool.random(using: &chance) ? "m.read" : "m.read.private"
             if let event = sent.randomElement(using: &chance) {
                 world.receipt(room, who, event, type: type)
             }
@@ -73,7 +74,9 @@ struct RoomWelcomeTests {
             world.setState(room, alice, "m.room.name", #"{"name":"\#(name)"}"#)
         case 14:
             guard let event = sent.randomElement(using: &chance) else { break }
-            let kind = ["m.annotation", "m.reference", "m.replace"].randomElement(using: &chance)!
+            let kind = (["m.annotation", "m.reference", "m.replace"] as [ByteString]).randomElement(
+                using: &chance
+            )!
             message(#"{"body":"related"}"#, Relation(kind: kind, eventID: event))
         default: message(#"{"body":"m\#(sent.count)","msgtype":"m.text"}"#)
         }
@@ -104,10 +107,12 @@ struct RoomWelcomeTests {
             #"{"room":{"state":{"lazy_load_members":true,"not_types":["m.room.topic"]}}}"#,
         ]
         let readers = people.map { world.user($0) }
-        var sent: [String] = []
+        var sent: [EventID] = []
         var (together, apart) = (0, 0)
         for _ in 0..<12 {
-            world.clock.withLock { $0 += UInt64.random(in: 10..<100, using: &chance) }
+            world.clock.withLock {
+                $0 = $0.adding(milliseconds: UInt64.random(in: 10..<100, using: &chance))
+            }
             for _ in 0..<Int.random(in: 1...6, using: &chance) {
                 happen(world, people, &sent, &chance)
             }
@@ -129,7 +134,7 @@ struct RoomWelcomeTests {
     @Test("Who comes after others reads a fraction of what they did")
     func cheap() throws {
         let world = SyncWorld()
-        let people = (0..<40).map { "@p\($0):t" }
+        let people = (0..<40).map { UserID(trusted: "@p\($0):t") }
         world.room(room, by: people[0])
         for person in people.dropFirst() { world.member(room, person, "join") }
         world.send(room, people[0], "hello")
@@ -148,7 +153,7 @@ struct RoomWelcomeTests {
         world.room(room, by: alice)
         for person in people.dropFirst() { world.member(room, person, "join") }
         world.send(room, alice, "secret")
-        func told(_ person: String) throws -> [String] {
+        func told(_ person: UserID) throws -> [String] {
             try world.sync(world.user(person), filter: lazy)
                 .joined(room)?.at("timeline", "events").bodies ?? []
         }
@@ -167,14 +172,14 @@ struct RoomWelcomeTests {
             "m.room.history_visibility",
             #"{"history_visibility":"joined"}"#
         )
-        let first = ["@a:t", "@b:t", "@c:t"]
+        let first: [UserID] = ["@a:t", "@b:t", "@c:t"]
         for person in first { world.member(room, person, "join") }
         world.send(room, alice, "before")
-        let late = "@late:t"
+        let late: UserID = "@late:t"
         world.member(room, late, "join")
         world.send(room, alice, "after")
         let filter = #"{"room":{"state":{"lazy_load_members":true},"timeline":{"limit":9}}}"#
-        func told(_ person: String) throws -> [String] {
+        func told(_ person: UserID) throws -> [String] {
             try world.sync(world.user(person), filter: filter)
                 .joined(room)?.at("timeline", "events").bodies ?? []
         }

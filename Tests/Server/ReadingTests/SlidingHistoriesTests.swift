@@ -3,10 +3,11 @@ import MatrixModel
 import Primitives
 import Reading
 import Sync
+import TestLiterals
 import Testing
 
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 private let people = [alice, bob, "@carol:t", "@dora:t"]
 
 @Suite("Sliding sync over random histories")
@@ -28,7 +29,7 @@ private struct KnownRooms: Equatable {
         var membership: String
         var state: [String: String] = [:]
         /// Since the last gap.
-        var timeline: [String] = []
+        var timeline: [EventID] = []
         var isOut: Bool { membership == "leave" || membership == "ban" }
 
         mutating func take(state events: JSONView?) {
@@ -47,7 +48,7 @@ private struct KnownRooms: Equatable {
         }
     }
 
-    var rooms: [String: Room] = [:]
+    var rooms: [RoomID: Room] = [:]
 }
 
 /// Alice has two clients: one slides, the other asks for everything. Each asks one of three nodes at every
@@ -57,7 +58,7 @@ private struct SlidingStory {
     private let nodes: [FollowingNode]
     private let user: Requester
     private var chance: SeededGenerator
-    private var rooms: [String] = []
+    private var rooms: [RoomID] = []
 
     private var position: String?
     private var slid = KnownRooms()
@@ -78,7 +79,7 @@ private struct SlidingStory {
     mutating func goOn() throws {
         switch chance.next() % 20 {
         case 0 where rooms.count < 9:
-            let room = "!r\(rooms.count):t"
+            let room: RoomID = "!r\(rooms.count):t"
             world.room(room, by: bob)
             rooms.append(room)
             world.member(room, alice, "join")
@@ -107,7 +108,7 @@ private struct SlidingStory {
         let end = isWhole ? 99 : Int(chance.next() % 10)
         let limit = isWhole ? 1 : 1 + Int(chance.next() % 3)
         let isPlain = isWhole || rooms.isEmpty || chance.next() % 2 == 0
-        func body(subscribing room: String?, showing events: Int = 20) -> String {
+        func body(subscribing room: RoomID?, showing events: Int = 20) -> String {
             let subscription = room.map {
                 #""\#($0)":{"required_state":[["*","*"]],"timeline_limit":\#(events)}"#
             }
@@ -158,10 +159,11 @@ private struct SlidingStory {
         position = try #require(answer["pos"]?.string)
         for member in answer["rooms"]?.members ?? JSONView.emptyArray.members {
             let isInitial = member.value["initial"]?.bool == true
-            var room = slid.rooms[member.key] ?? KnownRooms.Room(membership: "join")
+            var room =
+                slid.rooms[RoomID(trusted: member.key)] ?? KnownRooms.Room(membership: "join")
             if isInitial { room = KnownRooms.Room(membership: "join") }
             if let invited = member.value["invite_state"] {
-                let own = invited.elements.first { $0["state_key"]?.string == alice }
+                let own = invited.elements.first { $0["state_key"]?.string == alice.raw }
                 room.membership = try #require(own?.at("content", "membership")?.string)
             } else {
                 room.take(state: member.value["required_state"])
@@ -171,17 +173,17 @@ private struct SlidingStory {
                 )
                 room.membership = "join"
                 let own = member.value["required_state"]?.elements.first {
-                    $0["type"]?.string == "m.room.member" && $0["state_key"]?.string == alice
+                    $0["type"]?.string == "m.room.member" && $0["state_key"]?.string == alice.raw
                 }
                 if let word = own?.at("content", "membership")?.string { room.membership = word }
             }
             #expect(
-                isInitial || room.isOut || slid.rooms[member.key] != nil,
+                isInitial || room.isOut || slid.rooms[RoomID(trusted: member.key)] != nil,
                 "\(member.key) is unknown"
             )
             // The room may know that she is out, and even in again, before her account does.
             if room.isOut { room.timeline = [] }
-            slid.rooms[member.key] = room
+            slid.rooms[RoomID(trusted: member.key)] = room
         }
     }
 
@@ -197,10 +199,11 @@ private struct SlidingStory {
         for part in ["join", "leave", "invite"] {
             for member in told.at("rooms", part)?.members ?? JSONView.emptyArray.members {
                 guard part != "leave" else {
-                    synced.rooms[member.key] = nil
+                    synced.rooms[RoomID(trusted: member.key)] = nil
                     continue
                 }
-                var room = synced.rooms[member.key] ?? KnownRooms.Room(membership: part)
+                var room =
+                    synced.rooms[RoomID(trusted: member.key)] ?? KnownRooms.Room(membership: part)
                 if part == "invite" || room.membership != part {
                     room = KnownRooms.Room(membership: part)
                 }
@@ -213,7 +216,7 @@ private struct SlidingStory {
                     timeline: timeline?["events"],
                     isLimited: timeline?["limited"]?.bool == true
                 )
-                synced.rooms[member.key] = room
+                synced.rooms[RoomID(trusted: member.key)] = room
             }
         }
     }

@@ -5,10 +5,11 @@ import Primitives
 import Reading
 import Sync
 import Synchronization
+import TestLiterals
 import Testing
 
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 @Suite("Sliding sync")
 struct SlidingSyncTests {
@@ -17,11 +18,11 @@ struct SlidingSyncTests {
         let world = SyncWorld()
         let node: FollowingNode
         let user: Requester
-        let rooms: [String]
+        let rooms: [RoomID]
 
         init(rooms count: Int = 5) {
             user = world.user(alice)
-            rooms = (0..<count).map { "!r\($0):t" }
+            rooms = (0..<count).map { RoomID(trusted: "!r\($0):t") }
             for room in rooms {
                 world.room(room, by: bob)
                 world.member(room, alice, "join")
@@ -30,8 +31,8 @@ struct SlidingSyncTests {
             for room in rooms { say(room, "hello") }
         }
 
-        func say(_ room: String, _ text: String) {
-            world.clock.withLock { $0 += 1_000 }
+        func say(_ room: RoomID, _ text: String) {
+            world.clock.withLock { $0 = $0.adding(milliseconds: 1_000) }
             world.send(room, bob, text)
             node.advance()
         }
@@ -62,8 +63,8 @@ struct SlidingSyncTests {
         """#
     }
 
-    private func rooms(_ answer: JSONView) -> Set<String> {
-        Set(answer["rooms"]?.members.map(\.key) ?? [])
+    private func rooms(_ answer: JSONView) -> Set<RoomID> {
+        Set(answer["rooms"]?.members.map { RoomID(trusted: $0.key) } ?? [])
     }
 
     @Test(
@@ -187,7 +188,7 @@ struct SlidingSyncTests {
         scene.world.setAccountData(alice, "m.direct", #"{"\#(bob)":["\#(scene.rooms[1])"]}"#)
         scene.world.room("!i:t", by: bob)
         scene.world.member("!i:t", alice, "invite", by: bob)
-        func chosen(_ filter: String) throws -> [String] {
+        func chosen(_ filter: String) throws -> [RoomID] {
             let answer = try scene.told(list(0...99, "", limit: 1, filter))
             #expect(answer.at("lists", "all", "count")?.integer == Int64(rooms(answer).count))
             return rooms(answer).sorted()
@@ -290,7 +291,7 @@ struct SlidingSyncTests {
             known.at("extensions", "account_data", "global").types == ["org.x", "m.push_rules"]
         )
         let data = known.at("extensions", "account_data", "rooms")?.members.map(\.key)
-        #expect(data == [scene.rooms[2]])
+        #expect(data == [scene.rooms[2].raw])
         known = try scene.told(body, from: known)
         #expect(known.at("extensions", "account_data", "global")?.count == 0)
         let event = scene.world.send(scene.rooms[2], bob, "read me")
@@ -311,7 +312,7 @@ struct SlidingSyncTests {
         scene.node.feed.setTyping(
             roomID: scene.rooms[2],
             userID: bob,
-            until: now + 10_000,
+            until: now.adding(milliseconds: 10_000),
             now: now
         )
         known = try scene.told(body, from: known)
@@ -323,7 +324,7 @@ struct SlidingSyncTests {
             "content",
             "user_ids"
         )
-        #expect(typists?.strings == [bob])
+        #expect(typists?.strings == [bob.raw])
     }
 
     @Test("Three connections of a device wait at once, and each is woken by what it asked for")

@@ -3,12 +3,13 @@ import MatrixModel
 import Primitives
 import Reading
 import Sync
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
-private let carol = "@carol:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
+private let carol: UserID = "@carol:t"
 
 /// What somebody learns of a room's state, by what they are and were in it.
 @Suite("Standing and state")
@@ -88,7 +89,7 @@ struct StandingTests {
                         (left.at("state", "events")?.elements.map { $0 } ?? [])
                         + (left.at("timeline", "events")?.elements.map { $0 } ?? [])
                     #expect(!told.contains { $0["type"]?.string == "m.room.topic" })
-                    #expect(!told.contains { $0["state_key"]?.string == carol })
+                    #expect(!told.contains { $0["state_key"]?.string == carol.raw })
                     #expect(!told.contains { $0.at("content", "name")?.string == "late" })
                     guard full, filter == "{}" else { continue }
                     #expect(told.contains { $0.at("content", "name")?.string == "early" })
@@ -126,16 +127,20 @@ struct StandingTests {
         let lazy = #"{"lazy_load_members":true}"#
         #expect(try await topic(state(world.user(alice))) == "more secret")
         #expect(try await topic(state(user)) == "secret")
-        #expect(try await !state(user).contains { $0["state_key"]?.string == carol })
-        #expect(try await !state(user, filter: lazy).contains { $0["state_key"]?.string == carol })
+        #expect(try await !state(user).contains { $0["state_key"]?.string == carol.raw })
+        #expect(
+            try await !state(user, filter: lazy).contains { $0["state_key"]?.string == carol.raw }
+        )
         let dora = world.user("@dora:t")
         #expect(try await state(dora).allSatisfy { $0["type"]?.string == "m.room.member" })
-        #expect(try await !state(dora).contains { $0["state_key"]?.string == carol })
-        #expect(try await !state(dora, filter: lazy).contains { $0["state_key"]?.string == carol })
+        #expect(try await !state(dora).contains { $0["state_key"]?.string == carol.raw })
+        #expect(
+            try await !state(dora, filter: lazy).contains { $0["state_key"]?.string == carol.raw }
+        )
         #expect(try await topic(state(dora)) == nil)
         let page = try await world.messages(user, room, filter: lazy)
         #expect(page["chunk"].bodies == ["to the invited"])
-        #expect(page["state"]?.elements.contains { $0["state_key"]?.string == carol } == false)
+        #expect(page["state"]?.elements.contains { $0["state_key"]?.string == carol.raw } == false)
     }
 
     @Test("Who comes in learns the state that was set while they could not see")
@@ -160,7 +165,7 @@ struct StandingTests {
                     let state = section.at("state", "events")?.elements.map { $0 } ?? []
                     let names = state.compactMap { $0.at("content", "name")?.string }
                     #expect(names == ["new"])
-                    #expect(state.contains { $0["state_key"]?.string == carol })
+                    #expect(state.contains { $0["state_key"]?.string == carol.raw })
                     #expect(state.contains { $0["type"]?.string == "m.room.create" })
                     // What may be read before goes on in /messages.
                     let page = try await world.messages(

@@ -2,11 +2,12 @@ import MatrixModel
 import Primitives
 import Reading
 import Sync
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 @Suite("State after the timeline")
 struct StateAfterTests {
@@ -71,7 +72,7 @@ struct StateAfterTests {
             let answer = try world.sync(user, since: since, state: .after)
             since = answer.nextBatch
             return answer.at("rooms", "leave", room, "state_after", "events")?.elements
-                .filter { $0["state_key"]?.string == bob }
+                .filter { $0["state_key"]?.string == bob.raw }
                 .map { $0.at("content", "membership")?.string }
         }
         world.member(room, bob, "leave", by: alice)
@@ -134,7 +135,7 @@ struct StateAfterTests {
     }
 
     private func change(_ world: SyncWorld, _ step: Int, _ chance: inout SeededGenerator) {
-        let others = (0..<6).map { "@u\($0):t" }
+        let others = (0..<6).map { UserID(trusted: "@u\($0):t") }
         let other = others[chance.next(upTo: others.count)]
         switch chance.next(upTo: 6) {
         case 0: world.member(room, other, ["join", "leave", "invite"][chance.next(upTo: 3)])

@@ -5,11 +5,12 @@ import Primitives
 import Reading
 import Sync
 import Synchronization
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 @Suite("What syncs may cost")
 struct SyncCostTests {
@@ -38,7 +39,7 @@ struct SyncCostTests {
         settings.syncBytesEnd = 50_000
         let world = SyncWorld(settings: settings)
         let user = world.user(alice)
-        let rooms = (0..<4).map { "!r\($0):t" }
+        let rooms = (0..<4).map { RoomID(trusted: "!r\($0):t") }
         let text = String(repeating: "x", count: 30_000)
         for each in rooms {
             world.room(each, by: alice)

@@ -3,14 +3,16 @@ import KeyValue
 import Keyspace
 import MatrixModel
 import MultiRaft
+import Primitives
 import Projections
 import Reading
 import Synchronization
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 @Suite("Sync")
 struct SyncTests {
@@ -63,8 +65,8 @@ struct SyncTests {
         world.room("!other:t", by: alice)
         world.member(room, bob, "join")
         var since = try world.sync(user).nextBatch
-        var seen: [String] = []
-        var sent: [String] = []
+        var seen: [EventID] = []
+        var sent: [EventID] = []
         for step in 0..<60 {
             for number in 0..<(step % 4) {
                 sent.append(world.send(room, step % 2 == 0 ? alice : bob, "\(step).\(number)"))
@@ -90,7 +92,7 @@ struct SyncTests {
         let user = world.user(alice)
         world.room(room, by: alice)
         let since = try world.sync(user).nextBatch
-        var sent: [String] = []
+        var sent: [EventID] = []
         for number in 0..<40 { sent.append(world.send(room, alice, "\(number)")) }
         let answer = try world.sync(
             user,
@@ -144,8 +146,8 @@ struct SyncTests {
         for number in 0..<5 { world.send(room, alice, "\(number)") }
         let answer = try world.sync(user, since: since, filter: filter)
         let state = answer.joined(room)?.at("state", "events")?.elements.map { $0 } ?? []
-        func membership(_ user: String) -> String? {
-            state.first { $0["state_key"]?.string == user }?.at("content", "membership")?.string
+        func membership(_ user: UserID) -> String? {
+            state.first { $0["state_key"]?.string == user.raw }?.at("content", "membership")?.string
         }
         #expect(membership(bob) == "leave")
         #expect(membership("@carol:t") == "join")
@@ -273,8 +275,10 @@ struct SyncTests {
             ]
         )
         let members = events.elements.filter { $0["type"]?.string == "m.room.member" }
-        #expect(members.compactMap { $0["state_key"]?.string } == [alice, bob])
-        #expect(members.compactMap { $0.at("content", "displayname")?.string } == [alice, bob])
+        #expect(members.compactMap { $0["state_key"]?.string } == [alice.raw, bob.raw])
+        #expect(
+            members.compactMap { $0.at("content", "displayname")?.string } == [alice.raw, bob.raw]
+        )
         #expect(events.elements.allSatisfy { $0["event_id"] == nil })
         let name = events.elements.first { $0["type"]?.string == "m.room.name" }
         #expect(name?.at("content", "name")?.string == "den")
@@ -299,7 +303,7 @@ struct SyncTests {
         let members = section.at("state", "events")!.elements
             .filter { $0["type"]?.string == "m.room.member" }
             .compactMap { $0["state_key"]?.string }
-        #expect(members.sorted() == [alice] + (0..<5).map { "@u\($0):t" })
+        #expect(members.sorted() == [alice.raw] + (0..<5).map { "@u\($0):t" })
         #expect(section.at("summary", "m.heroes")?.elements.compactMap(\.string).count == 5)
         #expect(section.at("summary", "m.joined_member_count")?.integer == 21)
         world.send(room, "@u9:t", "hello")
@@ -318,7 +322,7 @@ struct SyncTests {
         world.room(room, by: alice)
         world.member(room, bob, "join")
         let heroes = try world.sync(user).joined(room)?.at("summary", "m.heroes")
-        #expect(heroes?.elements.compactMap(\.string) == [bob])
+        #expect(heroes?.elements.compactMap(\.string) == [bob.raw])
         world.setState(room, alice, "m.room.name", #"{"name":"n"}"#)
         #expect(try world.sync(user).joined(room)?.at("summary", "m.heroes") == nil)
     }
@@ -352,7 +356,7 @@ struct SyncTests {
         let keys = StateKeys(.first(of: world.map.partition(of: alice)))
         let unchanged = keys.memberships(alice)
         try world.store.damage(from: unchanged.bytes, to: unchanged.end, in: .state)
-        try world.store.damage(keys.accountData(alice, "", "m.old").bytes, in: .state)
+        try world.store.damage(keys.accountData(alice, nil, "m.old").bytes, in: .state)
         world.setAccountData(alice, "m.new", "{}")
         let answer = try world.sync(user, since: since)
         #expect(answer.at("account_data", "events").types == ["m.new"])
@@ -553,7 +557,7 @@ struct SyncTests {
         let members = section.at("state", "events")!.elements
             .filter { $0["type"]?.string == "m.room.member" }
             .compactMap { $0["state_key"]?.string }
-        #expect(Set(members) == Set(heroes + [alice, "@u7:t"]))
+        #expect(Set(members) == Set(heroes + [alice.raw, "@u7:t"]))
         #expect(members.count == 7)
     }
 
@@ -591,14 +595,19 @@ struct SyncTests {
         world.room(room, by: alice)
         world.member(room, bob, "join")
         let now = world.clock.withLock { $0 }
-        world.feed.setTyping(roomID: room, userID: bob, until: now + 30_000, now: now)
+        world.feed.setTyping(
+            roomID: room,
+            userID: bob,
+            until: now.adding(milliseconds: 30_000),
+            now: now
+        )
         func typing(_ answer: JSONView) -> [String]? {
             answer.joined(room)?.at("ephemeral", "events")?.elements
                 .first { $0["type"]?.string == "m.typing" }?
                 .at("content", "user_ids")?.elements.compactMap(\.string)
         }
         let answer = try world.sync(user)
-        #expect(typing(answer) == [bob])
+        #expect(typing(answer) == [bob.raw])
         world.member(room, bob, "leave")
         #expect(typing(try world.sync(user, since: answer.nextBatch)) == [])
     }

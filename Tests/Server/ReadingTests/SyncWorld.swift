@@ -9,6 +9,7 @@ import Projections
 import Reading
 import Sync
 import Synchronization
+import TestLiterals
 
 /// A node's rows without the node: facts folded into a memory store, sealed as the leader seals
 /// them, published to the feed. Time stands still unless told otherwise.
@@ -16,7 +17,7 @@ final class SyncWorld: @unchecked Sendable {
     let map = PartitionMap(count: 4)
     let store = MemoryKeyValueStore(families: [.state])
     let feed: ChangeFeed
-    let clock = Mutex<UInt64>(1_700_000_000_000)
+    let clock = Mutex<WallTime>(1_700_000_000_000)
     private(set) var service: ReadService!
     /// Rows that were got or scanned.
     let reads = RowCount()
@@ -31,8 +32,8 @@ final class SyncWorld: @unchecked Sendable {
     private var folders: [PartitionID: RowFolder] = [:]
     private var applied: [PartitionID: LogIndex] = [:]
     private var secrets: [UInt64: KeyLookup] = [:]
-    private var userKeys: [String: UInt64] = [:]
-    private var rooms: [String: Room] = [:]
+    private var userKeys: [UserID: UInt64] = [:]
+    private var rooms: [RoomID: Room] = [:]
     private var nextKey: UInt64 = 1
     private var nextEvent: UInt64 = 0
 
@@ -121,7 +122,7 @@ final class SyncWorld: @unchecked Sendable {
     @discardableResult
     func apply(_ facts: [Fact], in partition: PartitionID) -> LogIndex {
         let index = applied[partition]!.next
-        let clock = HybridTimestamp(milliseconds: clock.withLock { $0 })
+        let clock = HybridTimestamp(milliseconds: clock.withLock { $0.milliseconds })
         try! folders[partition]!.fold(facts, at: index, term: Term(1), clock: clock)
         log[partition, default: []].append(Entry(facts: facts, clock: clock))
         let (batch, changes) = folders[partition]!.takeBatch()
@@ -141,18 +142,23 @@ final class SyncWorld: @unchecked Sendable {
         return nextKey
     }
 
-    func destroyKey(of name: String) {
-        let id = userKeys[name] ?? rooms[name]!.keyID
+    /// Returns the ID of the key of a user or a room.
+    private func keyID(of name: some MatrixIdentifier) -> UInt64 {
+        userKeys[UserID(trusted: name.raw)] ?? rooms[RoomID(trusted: name.raw)]!.keyID
+    }
+
+    func destroyKey(of name: some MatrixIdentifier) {
+        let id = keyID(of: name)
         secrets[id] = .destroyed
         apply([.keysDestroyed(KeysDestroyed(keyIDs: [id]))], in: .keys)
     }
 
     /// The record with the key was lost, and the loss accepted.
-    func loseKey(of name: String) { secrets[userKeys[name] ?? rooms[name]!.keyID] = .lost }
+    func loseKey(of name: some MatrixIdentifier) { secrets[keyID(of: name)] = .lost }
 
     /// The key is on another node still.
-    func hideKey(of name: String) -> () -> Void {
-        let id = userKeys[name] ?? rooms[name]!.keyID
+    func hideKey(of name: some MatrixIdentifier) -> () -> Void {
+        let id = keyID(of: name)
         let before = secrets[id]
         secrets[id] = .absent
         return { [unowned self] in secrets[id] = before }
@@ -168,7 +174,7 @@ final class SyncWorld: @unchecked Sendable {
     // MARK: Accounts
 
     @discardableResult
-    func user(_ id: String) -> Requester {
+    func user(_ id: UserID) -> Requester {
         if userKeys[id] == nil {
             userKeys[id] = newKey()
             apply(
@@ -186,10 +192,10 @@ final class SyncWorld: @unchecked Sendable {
                 in: map.partition(of: id)
             )
         }
-        return Requester(userID: id, deviceID: "D\(id.dropFirst().prefix(1))")
+        return Requester(userID: id, deviceID: "D\(id.raw.dropFirst().prefix(1))")
     }
 
-    private func seal(_ text: String, _ binding: ItemBinding, of user: String) -> [UInt8] {
+    private func seal(_ text: String, _ binding: ItemBinding, of user: UserID) -> [UInt8] {
         let id = userKeys[user]!
         return ItemSealer.seal(
             Array(text.utf8),
@@ -199,7 +205,8 @@ final class SyncWorld: @unchecked Sendable {
         )
     }
 
-    func setAccountData(_ user: String, _ type: String, _ json: String, in room: String = "") {
+    func setAccountData(_ user: UserID, _ type: ByteString, _ json: String, in room: RoomID? = nil)
+    {
         let sealed = seal(json, .accountData(user, room, type), of: user)
         apply(
             [
@@ -211,7 +218,7 @@ final class SyncWorld: @unchecked Sendable {
         )
     }
 
-    func storeFilter(_ user: String, _ id: String, _ json: String) {
+    func storeFilter(_ user: UserID, _ id: String, _ json: String) {
         let sealed = seal(json, .filter(user, id), of: user)
         apply(
             [.filterStored(FilterStored(userID: user, filterID: id, sealed: sealed))],
@@ -223,8 +230,8 @@ final class SyncWorld: @unchecked Sendable {
 
     /// A room with its creator in it.
     func room(
-        _ id: String,
-        by creator: String,
+        _ id: RoomID,
+        by creator: UserID,
         visibility: String = "shared",
         version: String = "11"
     ) {
@@ -243,7 +250,7 @@ final class SyncWorld: @unchecked Sendable {
                 creator,
                 "m.room.member",
                 #"{"displayname":"\#(creator)","membership":"join"}"#,
-                key: creator
+                key: ByteString(creator)
             ),
             draft(id, creator, "m.room.power_levels", #"{"users":{"\#(creator)":100}}"#, key: ""),
             draft(id, creator, "m.room.join_rules", #"{"join_rule":"public"}"#, key: ""),
@@ -260,19 +267,19 @@ final class SyncWorld: @unchecked Sendable {
     }
 
     func draft(
-        _ room: String,
-        _ sender: String,
-        _ type: String,
+        _ room: RoomID,
+        _ sender: UserID,
+        _ type: ByteString,
         _ content: String,
-        key: String? = nil,
-        redacts: String? = nil,
+        key: ByteString? = nil,
+        redacts: EventID? = nil,
         relation: Relation? = nil,
-        device: String? = nil,
-        transaction: String? = nil
+        device: DeviceID? = nil,
+        transaction: ByteString? = nil
     ) -> StoredEvent {
         nextEvent += 1
         rooms[room]!.depth += 1
-        let id = "$" + Base64.encode(sha256(Array("\(nextEvent)".utf8)), urlSafe: true)
+        let id: EventID = "$\(Base64.encode(sha256(Array("\(nextEvent)".utf8)), urlSafe: true))"
         let parts = ContentParts(
             type: type,
             sender: sender,
@@ -285,14 +292,14 @@ final class SyncWorld: @unchecked Sendable {
             epoch: 1,
             secret: secret(rooms[room]!.keyID)
         )
-        func seal(_ bytes: [UInt8], _ user: String, _ schema: UInt16) -> [UInt8] {
+        func seal(_ bytes: [UInt8], _ user: UserID, _ schema: UInt16) -> [UInt8] {
             let userKey = UserKey(
                 id: KeyID(userKeys[user]!),
                 secret: secret(userKeys[user]!)
             )
             return ContentSealer.seal(
                 bytes,
-                for: ContentBinding(room: room, event: id, type: type, schema: schema),
+                for: ContentBinding(room: room.raw, event: id.raw, type: type.raw, schema: schema),
                 with: ContentKey(room: roomKey, user: userKey)
             )
         }
@@ -302,7 +309,7 @@ final class SyncWorld: @unchecked Sendable {
             type: type,
             stateKey: key,
             sender: sender,
-            originServerTimestamp: clock.withLock { $0 } - 1_000,
+            originServerTimestamp: clock.withLock { $0 }.subtracting(milliseconds: 1_000),
             depth: rooms[room]!.depth,
             previousEvents: ["$p"],
             authEvents: ["$a", "$b"],
@@ -312,8 +319,9 @@ final class SyncWorld: @unchecked Sendable {
             clear: parts.clear,
             senderSealed: seal(salt + parts.sender, sender, 1),
             senderKeyID: userKeys[sender]!,
-            subjectSealed: parts.subject.isEmpty ? [] : seal(parts.subject, key!, 2),
-            subjectKeyID: parts.subject.isEmpty ? 0 : userKeys[key!]!,
+            subjectSealed: parts.subject.isEmpty
+                ? [] : seal(parts.subject, UserID(trusted: key!.raw), 2),
+            subjectKeyID: parts.subject.isEmpty ? 0 : userKeys[UserID(trusted: key!.raw)]!,
             relation: relation,
             redacts: redacts,
             device: device,
@@ -323,7 +331,7 @@ final class SyncWorld: @unchecked Sendable {
     }
 
     @discardableResult
-    func append(_ event: StoredEvent, to room: String) -> StreamPosition {
+    func append(_ event: StoredEvent, to room: RoomID) -> StreamPosition {
         let index = apply(
             [.eventAppended(EventAppended(roomID: room, event: event))],
             in: map.partition(of: room)
@@ -332,8 +340,12 @@ final class SyncWorld: @unchecked Sendable {
     }
 
     @discardableResult
-    func send(_ room: String, _ sender: String, _ text: String, relation: Relation? = nil) -> String
-    {
+    func send(
+        _ room: RoomID,
+        _ sender: UserID,
+        _ text: String,
+        relation: Relation? = nil
+    ) -> EventID {
         let content = #"{"body":"\#(text)","msgtype":"m.text"}"#
         let event = draft(room, sender, "m.room.message", content, relation: relation)
         append(event, to: room)
@@ -342,12 +354,12 @@ final class SyncWorld: @unchecked Sendable {
 
     @discardableResult
     func setState(
-        _ room: String,
-        _ sender: String,
-        _ type: String,
+        _ room: RoomID,
+        _ sender: UserID,
+        _ type: ByteString,
         _ content: String,
-        key: String = ""
-    ) -> String {
+        key: ByteString = ""
+    ) -> EventID {
         let event = draft(room, sender, type, content, key: key)
         append(event, to: room)
         return event.eventID
@@ -356,15 +368,15 @@ final class SyncWorld: @unchecked Sendable {
     /// A change of membership, told to the account's partition too unless it is `late`.
     @discardableResult
     func member(
-        _ room: String,
-        _ target: String,
+        _ room: RoomID,
+        _ target: UserID,
         _ membership: String,
-        by sender: String? = nil,
+        by sender: UserID? = nil,
         isLate: Bool = false
     ) -> StreamPosition {
         user(target)
         let content = #"{"displayname":"\#(target)","membership":"\#(membership)"}"#
-        let event = draft(room, sender ?? target, "m.room.member", content, key: target)
+        let event = draft(room, sender ?? target, "m.room.member", content, key: ByteString(target))
         let position = append(event, to: room)
         if !isLate {
             note(room, target, membership, at: position, event: event.eventID, by: sender)
@@ -373,12 +385,12 @@ final class SyncWorld: @unchecked Sendable {
     }
 
     func note(
-        _ room: String,
-        _ user: String,
+        _ room: RoomID,
+        _ user: UserID,
         _ membership: String,
         at position: StreamPosition,
-        event: String,
-        by sender: String? = nil
+        event: EventID,
+        by sender: UserID? = nil
     ) {
         var stripped: [StoredEvent] = []
         if membership == "invite" || membership == "knock" {
@@ -409,14 +421,14 @@ final class SyncWorld: @unchecked Sendable {
         )
     }
 
-    func forget(_ room: String, _ user: String) {
+    func forget(_ room: RoomID, _ user: UserID) {
         apply(
             [.roomForgotten(RoomForgotten(userID: user, roomID: room))],
             in: map.partition(of: user)
         )
     }
 
-    func redact(_ room: String, _ sender: String, _ event: String) {
+    func redact(_ room: RoomID, _ sender: UserID, _ event: EventID) {
         append(
             draft(room, sender, "m.room.redaction", #"{"redacts":"\#(event)"}"#, redacts: event),
             to: room
@@ -424,11 +436,11 @@ final class SyncWorld: @unchecked Sendable {
     }
 
     func receipt(
-        _ room: String,
-        _ user: String,
-        _ event: String,
-        type: String = "m.read",
-        thread: String = ""
+        _ room: RoomID,
+        _ user: UserID,
+        _ event: EventID,
+        type: ByteString = "m.read",
+        thread: ByteString = ""
     ) {
         let place = try! look().home(of: room).location(of: event)!
         let receipt = Receipt(
@@ -446,18 +458,18 @@ final class SyncWorld: @unchecked Sendable {
     }
 
     /// A room ID that lives in the same partition as another, or (`apart`) in a different one.
-    func neighbour(of room: String, apart: Bool = false) -> String {
-        (0...).lazy.map { "!n\($0):t" }.first {
+    func neighbour(of room: some MatrixIdentifier, apart: Bool = false) -> RoomID {
+        (0...).lazy.map { RoomID(trusted: "!n\($0):t") }.first {
             (self.map.partition(of: $0) == self.map.partition(of: room)) != apart
         }!
     }
 
     /// Where the next entry of a room's partition will put its first event.
-    func nextPosition(of room: String) -> StreamPosition {
+    func nextPosition(of room: RoomID) -> StreamPosition {
         StreamPosition(applied[map.partition(of: room)]!.next, 0)
     }
 
-    func publishRoom(_ room: String) {
+    func publishRoom(_ room: RoomID) {
         apply(
             [.roomPublished(RoomPublished(roomID: room, isPublic: true))],
             in: map.partition(of: room)
@@ -541,7 +553,7 @@ extension SyncWorld {
 
     func messages(
         _ user: Requester,
-        _ room: String,
+        _ room: RoomID,
         from: String? = nil,
         to: String? = nil,
         dir: String = "b",
@@ -564,16 +576,19 @@ extension SyncWorld {
 }
 
 extension JSONView {
-    func at(_ path: String...) -> JSONView? {
-        path.reduce(Optional(self)) { view, key in view?[key] }
+    /// Follows a path of member names, which are strings or identifiers.
+    func at(_ path: any CustomStringConvertible...) -> JSONView? {
+        path.reduce(Optional(self)) { view, key in view?[key.description] }
     }
 
     var nextBatch: String { self["next_batch"]!.string! }
 
-    func joined(_ room: String) -> JSONView? { at("rooms", "join", room) }
+    func joined(_ room: RoomID) -> JSONView? { at("rooms", "join", room) }
 
     /// Event IDs of an array.
-    var ids: [String] { elements.compactMap { $0["event_id"]?.string } }
+    var ids: [EventID] {
+        elements.compactMap { $0["event_id"]?.string.map(EventID.init(trusted:)) }
+    }
     var types: [String] { elements.compactMap { $0["type"]?.string } }
     var bodies: [String] {
         elements.compactMap { $0["content"]?["body"]?.string }
@@ -581,7 +596,7 @@ extension JSONView {
 }
 
 extension JSONView? {
-    var ids: [String] { self?.ids ?? [] }
+    var ids: [EventID] { self?.ids ?? [] }
     var types: [String] { self?.types ?? [] }
     var bodies: [String] { self?.bodies ?? [] }
 }

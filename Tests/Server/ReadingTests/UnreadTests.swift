@@ -4,11 +4,12 @@ import MatrixModel
 import Primitives
 import Reading
 import Sync
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 @Suite("Unread counts")
 struct UnreadTests {
@@ -17,7 +18,7 @@ struct UnreadTests {
         return [unread?["notification_count"]?.integer, unread?["highlight_count"]?.integer]
     }
 
-    private func mention(_ user: String) -> String {
+    private func mention(_ user: UserID) -> String {
         #"{"body":"hey","m.mentions":{"user_ids":["\#(user)"]},"msgtype":"m.text"}"#
     }
 
@@ -87,7 +88,7 @@ struct UnreadTests {
         let thread = apart.joined(room)?.at("unread_thread_notifications", root)
         #expect(thread?["notification_count"]?.integer == 1)
         #expect(counts(try world.sync(user)) == [2, 0])
-        world.receipt(room, bob, reply, thread: root)
+        world.receipt(room, bob, reply, thread: ByteString(root))
         let read = try world.sync(user, filter: filter)
         #expect(read.joined(room)?["unread_thread_notifications"]?.count == 0)
         #expect(counts(read) == [1, 0])
@@ -169,30 +170,30 @@ struct UnreadTests {
         world.receipt(room, alice, one)
         world.receipt(room, "@carol:t", one)
         let first = try world.sync(user)
-        #expect(told(first) == [[alice, "@carol:t"], []])
+        #expect(told(first) == [[alice.raw, "@carol:t"], []])
         world.receipt(room, alice, two)
         let next = try world.sync(user, since: first.nextBatch)
-        #expect(told(next) == [[], [alice]])
-        #expect(told(try world.sync(user)) == [["@carol:t"], [alice]])
+        #expect(told(next) == [[], [alice.raw]])
+        #expect(told(try world.sync(user)) == [["@carol:t"], [alice.raw]])
     }
 
     /// What others are told of a user's receipts: threads and events.
-    private func told(_ world: SyncWorld, of user: String) throws -> [String] {
+    private func told(_ world: SyncWorld, of user: UserID) throws -> [String] {
         let rows = world.look().home(of: room)
         return try rows.receipts(in: #require(try rows.room(room)), since: .zero)
-            .filter { $0.userID == user }.map(\.thread).sorted()
+            .filter { $0.userID == user }.map(\.thread.raw).sorted()
     }
 
     @Test("Who reads a room as a whole has read its threads")
     func wholeRoom() throws {
         let (world, user) = world()
         let roots = (0..<3).map { world.send(room, alice, "\($0)") }
-        for root in roots { world.receipt(room, bob, root, thread: root) }
+        for root in roots { world.receipt(room, bob, root, thread: ByteString(root)) }
         world.receipt(room, bob, roots[0], thread: "main")
         world.receipt(room, bob, roots[0], type: "m.read.private", thread: "main")
         #expect(try told(world, of: bob).count == 5)
         world.receipt(room, bob, roots[1])
-        #expect(try told(world, of: bob) == ["", roots[2], "main"].sorted())
+        #expect(try told(world, of: bob) == ["", roots[2].raw, "main"].sorted())
         #expect(counts(try world.sync(user)) == [1, 0])
     }
 
@@ -202,7 +203,7 @@ struct UnreadTests {
         let root = world.send(room, alice, "root")
         let thread = Relation(kind: "m.thread", eventID: root)
         let reply = world.send(room, alice, "in thread", relation: thread)
-        world.receipt(room, bob, reply, thread: root)
+        world.receipt(room, bob, reply, thread: ByteString(root))
         let last = world.send(room, alice, "last")
         let place = try #require(try world.look().home(of: room).location(of: last)).position.raw
         func read(_ threads: Range<Int>) {
@@ -226,7 +227,7 @@ struct UnreadTests {
         #expect(counts(try world.sync(user)) == [2, 0])
         read(Receipt.threadsMax..<Receipt.threadsMax + 1)
         let left = try told(world, of: bob)
-        #expect(left.count == Receipt.threadsMax && !left.contains(root) && !left.contains(""))
+        #expect(left.count == Receipt.threadsMax && !left.contains(root.raw) && !left.contains(""))
         #expect(counts(try world.sync(user)) == [1, 0])
         // What is said of the whole room later takes the place of what nobody said.
         world.receipt(room, bob, last)
@@ -238,7 +239,7 @@ struct UnreadTests {
         let (world, user) = world()
         let roots = (0..<300).map { world.send(room, alice, "\($0)") }
         let view = try await world.latest
-        func cost(_ threads: ArraySlice<String>) throws -> [Int] {
+        func cost(_ threads: ArraySlice<EventID>) throws -> [Int] {
             var places: [UInt64] = []
             let asked = try world.reads.during {
                 for root in threads {
@@ -246,7 +247,7 @@ struct UnreadTests {
                         try view.receiptTarget(
                             roomID: room,
                             eventID: root,
-                            thread: root,
+                            thread: ByteString(root),
                             by: user
                         )
                     )
@@ -254,7 +255,7 @@ struct UnreadTests {
             }
             #expect(places == places.sorted())
             let folded = world.folds.during {
-                for root in threads { world.receipt(room, bob, root, thread: root) }
+                for root in threads { world.receipt(room, bob, root, thread: ByteString(root)) }
             }
             return [asked, folded]
         }
@@ -360,7 +361,7 @@ struct UnreadTests {
     func restart() throws {
         let (world, user) = world()
         var generator = SeededGenerator(seed: 5)
-        var events: [String] = []
+        var events: [EventID] = []
         var since = try world.sync(user).nextBatch
         for _ in 0..<300 {
             switch generator.next() % 10 {
@@ -372,7 +373,7 @@ struct UnreadTests {
                     room,
                     bob,
                     events[Int(generator.next() % UInt64(events.count))],
-                    thread: ["", "main", "main", events[0]][Int(generator.next() % 4)]
+                    thread: ["", "main", "main", ByteString(events[0])][Int(generator.next() % 4)]
                 )
             case 3 where !events.isEmpty:
                 world.send(
@@ -416,7 +417,7 @@ struct UnreadTests {
         world.send(room, alice, "unread")
         world.service.forgetOpenedContent()
         // Whoever opened what she said would have to wait for her key.
-        _ = world.hideKey(of: "@carol:t")
+        _ = world.hideKey(of: "@carol:t" as UserID)
         #expect(counts(try world.sync(user, since: since)) == [1, 0])
     }
 

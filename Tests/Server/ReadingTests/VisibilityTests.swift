@@ -1,10 +1,12 @@
 import MatrixModel
+import Primitives
 import Reading
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
-private let bob = "@bob:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
+private let bob: UserID = "@bob:t"
 
 /// The table of setting × membership × endpoint stands in `GatewayTests/Rooms`.
 @Suite("History visibility")
@@ -47,7 +49,7 @@ struct VisibilityTests {
                 by: user
             )
         ).root["chunk"]
-        #expect(members?.elements.compactMap { $0["state_key"]?.string } == [alice, bob])
+        #expect(members?.elements.compactMap { $0["state_key"]?.string } == [alice.raw, bob.raw])
         #expect(throws: MatrixError.self) { try view.joinedMembers(roomID: room, by: user) }
         world.forget(room, bob)
         let later = try await world.latest

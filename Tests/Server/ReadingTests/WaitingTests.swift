@@ -4,10 +4,11 @@ import MultiRaft
 import Reading
 import Sync
 import Synchronization
+import TestLiterals
 import Testing
 
-private let room = "!r:t"
-private let alice = "@alice:t"
+private let room: RoomID = "!r:t"
+private let alice: UserID = "@alice:t"
 
 @Suite("Waiting")
 struct WaitingTests {

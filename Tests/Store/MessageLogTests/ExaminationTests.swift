@@ -37,7 +37,7 @@ struct ExaminationTests {
             found,
             promised: mark,
             identity: nil,
-            wallMilliseconds: 5_000
+            now: WallTime(milliseconds: 5_000)
         ) {
             try fixture.store.write($0, sync: true)
         }
@@ -110,7 +110,7 @@ struct ExaminationTests {
             found,
             promised: mark,
             identity: nil,
-            wallMilliseconds: 5_000
+            now: WallTime(milliseconds: 5_000)
         ) {
             sizes.append($0.byteSize)
             try fixture.store.write($0, sync: true)
@@ -136,7 +136,7 @@ struct ExaminationTests {
                 found,
                 promised: mark,
                 identity: nil,
-                wallMilliseconds: 5_000
+                now: WallTime(milliseconds: 5_000)
             ) {
                 guard written < 2 else { throw PowerCut() }
                 written += 1

@@ -12,7 +12,7 @@ package final class PresenceBoard: Sendable {
     /// The interval at which the owner calls `turn`.
     package let turnMilliseconds: UInt64
     private let book: Mutex<PresenceBook>
-    private let now: @Sendable () -> UInt64
+    private let now: @Sendable () -> WallTime
     private let others: @Sendable () -> [NodeID]
     private let send: @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void
 
@@ -20,12 +20,12 @@ package final class PresenceBoard: Sendable {
     ///   - life: drawn anew at each start.
     ///   - intervalMilliseconds: The minimum time between two published changes of one user. Syncs are
     ///     woken at most every two intervals, and a silent node's users go offline after six.
-    ///   - now: milliseconds since 1970 of a clock that only goes forward.
+    ///   - now: A clock that never goes back.
     package init(
         of node: NodeID,
         life: UInt32,
         intervalMilliseconds: UInt64 = 5_000,
-        now: @escaping @Sendable () -> UInt64,
+        now: @escaping @Sendable () -> WallTime,
         others: @escaping @Sendable () -> [NodeID],
         send: @escaping @Sendable ([(to: NodeID, message: PeerMessage)]) -> Void
     ) {
@@ -55,7 +55,7 @@ package final class PresenceBoard: Sendable {
             life: node.random(4).reduce(0) { $0 << 8 | UInt32($1) },
             intervalMilliseconds: intervalMilliseconds,
             // The machine's date may be set back, and everybody would stay.
-            now: { wall + (time.monotonic() - begun) / 1_000_000 },
+            now: { wall.adding(milliseconds: time.monotonic().milliseconds(since: begun)) },
             others: { node.others },
             send: { node.send($0) }
         )
@@ -67,8 +67,8 @@ package final class PresenceBoard: Sendable {
     /// A client asks for news, and may wait for so long.
     /// - Parameter word: what it says of its person; nil for nothing, which says that they are there.
     package func sync(
-        _ userID: String,
-        _ deviceID: String,
+        _ userID: UserID,
+        _ deviceID: DeviceID,
         saying word: Presence?,
         waiting milliseconds: UInt64
     ) {
@@ -82,29 +82,29 @@ package final class PresenceBoard: Sendable {
     package func set(
         _ presence: Presence,
         status: String,
-        of userID: String,
-        _ deviceID: String
+        of userID: UserID,
+        _ deviceID: DeviceID
     ) {
         let now = now()
         book.withLock { $0.set(presence, status: status, of: userID, deviceID, now: now) }
     }
 
     /// Somebody does something that shows that they are there.
-    package func act(_ userID: String) {
+    package func act(_ userID: UserID) {
         let now = now()
         book.withLock { $0.act(userID, now: now) }
     }
 
     /// These devices are logged out.
     /// - Parameter devices: nil for a person who is gone.
-    package func end(_ userID: String, devices: [String]?) {
+    package func end(_ userID: UserID, devices: [DeviceID]?) {
         let now = now()
         book.withLock { $0.end(userID, devices: devices, now: now) }
     }
 
     // MARK: What others are told
 
-    package func seen(_ userID: String) -> PresenceEvent {
+    package func seen(_ userID: UserID) -> PresenceEvent {
         let now = now()
         return book.withLock { $0.seen(userID, now: now) }
     }
@@ -115,10 +115,10 @@ package final class PresenceBoard: Sendable {
     ///   - newRooms: rooms that they came into since.
     ///   - rooms: reads those that they are in now; asked where they may be others than before.
     package func news(
-        for userID: String,
+        for userID: UserID,
         since place: PresenceMark?,
-        newRooms: [String],
-        rooms: () throws -> [String]
+        newRooms: [RoomID],
+        rooms: () throws -> [RoomID]
     ) rethrows -> PresenceNews {
         let now = now()
         // Once more where they change meanwhile; then the next look has to do.
@@ -143,9 +143,9 @@ package final class PresenceBoard: Sendable {
     ///   - acquaintances: reads some of the people who share a room with somebody.
     /// - Returns: Whose syncs are to look again.
     package func turn(
-        rooms: (String) -> [String]?,
-        acquaintances: (String) -> [String]
-    ) -> [String] {
+        rooms: (UserID) -> [RoomID]?,
+        acquaintances: (UserID) -> [UserID]
+    ) -> [UserID] {
         let others = others()
         let (unread, strangers) = book.withLock { book in
             (book.takeUnread(Self.readingsMax), book.takeStrangers(Self.strangersMax))
@@ -177,7 +177,7 @@ package final class PresenceBoard: Sendable {
     private static let strangersMax = 50
 
     /// Somebody is in other rooms than before.
-    package func noteRooms(of userID: String) { book.withLock { $0.noteRooms(of: userID) } }
+    package func noteRooms(of userID: UserID) { book.withLock { $0.noteRooms(of: userID) } }
 
     /// What another node says.
     package func hear(_ letter: PeerPresence) {

@@ -1,4 +1,5 @@
 package import MatrixModel
+import Primitives
 
 package struct PresenceNews: Hashable, Sendable {
     package var people: [PresenceEvent] = []
@@ -27,10 +28,10 @@ extension PresenceBook {
     /// - Parameter newRooms: rooms that they came into since. Whoever is there is told in any case.
     /// - Returns: nil where the person's rooms have to be read first.
     mutating func news(
-        for userID: String,
+        for userID: UserID,
         since place: PresenceMark?,
-        newRooms: [String],
-        now: UInt64
+        newRooms: [RoomID],
+        now: WallTime
     ) -> PresenceNews? {
         guard let viewer = number(of: userID) else { return PresenceNews(place: place) }
         guard reading(of: userID) == nil else { return nil }
@@ -38,11 +39,12 @@ extension PresenceBook {
         // What others know may be older than what is told by then, and would be passed over.
         guard isSettled else { return PresenceNews(place: place) }
         let isOwn = place?.book == life
-        var from: UInt64 = 0
-        if let place {
-            let time = min(place.stamp, max(now, lastStamp))
-            from = isOwn ? time : time - min(time, Self.slackMilliseconds)
-            if !isOwn, place.stamp <= knownSince { strangers.insert(userID) }
+        var from = WallTime.zero
+        let known = WallTime(milliseconds: place?.stamp ?? 0)
+        if place != nil {
+            let time = min(known, max(now, lastStamp))
+            from = isOwn ? time : time.subtracting(milliseconds: Self.slackMilliseconds)
+            if !isOwn, known <= knownSince { strangers.insert(userID) }
         }
         let mine = people[viewer].rooms
         guard
@@ -56,20 +58,19 @@ extension PresenceBook {
         let told = found.prefix(Self.newsMax)
         if told.count < found.count {
             news.hasMore = true
-            news.place = PresenceMark(book: life, stamp: stamps[told.last!])
+            news.place = PresenceMark(book: life, stamp: stamps[told.last!].milliseconds)
         }
         news.people = told.map { seen($0, as: people[$0].told ?? .offline, now) }
-        let known = place?.stamp ?? 0
         news.isNews = !newRooms.isEmpty || told.contains { stamps[$0] > known }
         return news
     }
 
     /// In the order in which they changed, where they are too many for one answer.
     private mutating func changed(
-        since from: UInt64,
+        since from: WallTime,
         isFirst: Bool,
         _ viewer: Int,
-        _ newRooms: [String]
+        _ newRooms: [RoomID]
     ) -> [Int] {
         round += 2
         let (known, new) = (round, round + 1)
@@ -78,7 +79,7 @@ extension PresenceBook {
         var found: [Int] = []
         for number in stamps.indices where number != viewer {
             let isNews = stamps[number] > from
-            guard isNews || !newRooms.isEmpty, stamps[number] > 0 else { continue }
+            guard isNews || !newRooms.isEmpty, stamps[number] > .zero else { continue }
             // Who knows nobody takes everybody for offline.
             if isFirst || !isNews, people[number].told ?? .offline == .offline { continue }
             let least = isNews ? known : new
@@ -91,39 +92,39 @@ extension PresenceBook {
     }
 
     /// What changes from now on has a later stamp.
-    private mutating func place(_ now: UInt64) -> PresenceMark {
+    private mutating func place(_ now: WallTime) -> PresenceMark {
         lastStamp = max(lastStamp, now)
-        return PresenceMark(book: life, stamp: lastStamp)
+        return PresenceMark(book: life, stamp: lastStamp.milliseconds)
     }
 
-    func seen(_ userID: String, now: UInt64) -> PresenceEvent {
+    func seen(_ userID: UserID, now: WallTime) -> PresenceEvent {
         guard let number = numbers[userID] else {
-            return PresenceEvent(userID, .offline, activeAgo: nil, status: "")
+            return PresenceEvent(userID.raw, .offline, activeAgo: nil, status: "")
         }
         return seen(number, as: people[number].presence(at: now), now)
     }
 
-    private func seen(_ number: Int, as presence: Presence, _ now: UInt64) -> PresenceEvent {
+    private func seen(_ number: Int, as presence: Presence, _ now: WallTime) -> PresenceEvent {
         let person = people[number]
         let active = presence == .offline ? person.shown : person.active
         return PresenceEvent(
-            person.userID,
+            person.userID.raw,
             presence,
-            activeAgo: active == 0 ? nil : now - min(now, active),
+            activeAgo: active == .zero ? nil : now.milliseconds(since: active),
             status: person.status.text
         )
     }
 
     /// Whose syncs are to look again: something changed in their rooms. Each has a turn now and then, so that many
     /// changes cost little more than one, and nobody's clients are woken all at once.
-    mutating func rings(now: UInt64) -> [String] {
-        var rung: [String] = []
+    mutating func rings(now: WallTime) -> [UserID] {
+        var rung: [UserID] = []
         for _ in 0..<min(people.count, Self.ringsLookedAtMax) where rung.count < Self.ringsMax {
             ringsAt = (ringsAt + 1) % people.count
             let number = ringsAt
             let checked = people[number].checked
             guard people[number].hears, checked < lastChange,
-                people[number].rung + ringMilliseconds <= now
+                people[number].rung.adding(milliseconds: ringMilliseconds) <= now
             else { continue }
             people[number].checked = lastStamp
             guard people[number].rooms.contains(where: { rooms[Int($0)].changed > checked }) else {
@@ -136,7 +137,7 @@ extension PresenceBook {
         return rung
     }
 
-    mutating func takeStrangers(_ count: Int) -> [String] {
+    mutating func takeStrangers(_ count: Int) -> [UserID] {
         guard !strangers.isEmpty else { return [] }
         let taken = Array(strangers.prefix(count))
         strangers.subtract(taken)
@@ -145,7 +146,7 @@ extension PresenceBook {
 
     /// Whoever was told of these people may have been told that they are there. Unless they come back soon, it is
     /// said that they are not.
-    mutating func recall(_ userIDs: some Sequence<String>) {
+    mutating func recall(_ userIDs: some Sequence<UserID>) {
         for userID in userIDs where numbers[userID] == nil {
             guard let number = number(of: userID) else { return }
             people[number].told = nil

@@ -13,7 +13,7 @@ extension PresenceBook {
         /// Of its last news; nil before the first.
         var number: UInt64?
         /// When it was last heard.
-        var heard: UInt64 = 0
+        var heard = WallTime.zero
         /// Not all it knows is known here.
         var isBehind = true
         /// How much of an answer came.
@@ -22,11 +22,11 @@ extension PresenceBook {
         init(_ life: UInt32) { self.life = life }
     }
 
-    mutating func hear(_ letter: PeerPresence, now: UInt64) {
+    mutating func hear(_ letter: PeerPresence, now: WallTime) {
         let from = letter.from
         guard from != node else { return }
         if peers[from]?.life != letter.life {
-            doubt(from, until: now + Self.returnMilliseconds)
+            doubt(from, until: now.adding(milliseconds: Self.returnMilliseconds))
             peers[from] = Peer(letter.life)
         }
         peers[from]!.heard = now
@@ -38,7 +38,7 @@ extension PresenceBook {
                 guard letter.number > last else { return }
                 if letter.number > last + 1 {
                     peers[from]!.isBehind = true
-                    doubt(from, until: now + Self.returnMilliseconds)
+                    doubt(from, until: now.adding(milliseconds: Self.returnMilliseconds))
                 }
             }
             peers[from]!.number = letter.number
@@ -47,26 +47,30 @@ extension PresenceBook {
             guard letter.part == .last else { break }
             if peers[from]!.parts == letter.number {
                 peers[from]!.isBehind = false
-                knownSince = min(knownSince, now - min(now, letter.knownFor))
+                knownSince = min(knownSince, now.subtracting(milliseconds: letter.knownFor))
             }
             peers[from]!.parts = 0
         }
         for person in letter.people { note(person, from, now) }
     }
 
-    private mutating func note(_ word: PeerPresence.Person, _ from: NodeID, _ now: UInt64) {
+    private mutating func note(_ word: PeerPresence.Person, _ from: NodeID, _ now: WallTime) {
         guard let number = number(of: word.userID) else { return }
-        func time(_ ago: UInt64) -> UInt64 { now - min(now, ago) }
+        func time(_ ago: UInt64) -> WallTime { now.subtracting(milliseconds: ago) }
         people[number].reports.removeAll { $0.node == from }
         if word.presence != .offline {
             people[number].reports.append(Report(node: from, presence: word.presence))
         }
         if word.recalled != .offline, people[number].devices.isEmpty,
-            now < began + Self.returnMilliseconds
+            now < began.adding(milliseconds: Self.returnMilliseconds)
         {
             // Of the time before this start. Their clients come back, or do not.
             people[number].devices.append(
-                Device(id: "", presence: word.recalled, until: began + Self.returnMilliseconds)
+                Device(
+                    id: nil,
+                    presence: word.recalled,
+                    until: began.adding(milliseconds: Self.returnMilliseconds)
+                )
             )
         }
         if let ago = word.activeAgo {
@@ -79,21 +83,21 @@ extension PresenceBook {
             people[number].status = Status(text: status.text, time: time(status.ago))
             people[number].sentStatus = time(status.ago)
         }
-        if let told = word.told, stamps[number] == 0 {
+        if let told = word.told, stamps[number] == .zero {
             people[number].told = told.presence
             people[number].toldStatus = people[number].status.time
             people[number].shown = people[number].active
-            stamps[number] = max(1, time(told.ago))
+            stamps[number] = max(WallTime(milliseconds: 1), time(told.ago))
             lastChange = max(lastChange, stamps[number])
             for room in people[number].rooms {
                 rooms[Int(room)].changed = max(rooms[Int(room)].changed, stamps[number])
             }
         }
-        due[number] = 0
+        due[number] = .zero
     }
 
     /// What a node said holds until then, unless it says so again.
-    private mutating func doubt(_ node: NodeID, until: UInt64) {
+    private mutating func doubt(_ node: NodeID, until: WallTime) {
         for number in people.indices {
             for place in people[number].reports.indices
             where people[number].reports[place].node == node {
@@ -101,26 +105,27 @@ extension PresenceBook {
                     people[number].reports[place].until,
                     until
                 )
-                due[number] = 0
+                due[number] = .zero
             }
         }
     }
 
     /// Gives up who has fallen silent, and says whether all is known that others know.
-    mutating func watch(_ others: [NodeID], now: UInt64) {
-        for (node, peer) in peers where peer.heard + silenceMilliseconds <= now {
+    mutating func watch(_ others: [NodeID], now: WallTime) {
+        for (node, peer) in peers where peer.heard.adding(milliseconds: silenceMilliseconds) <= now
+        {
             peers[node] = nil
             doubt(node, until: now)
         }
         guard !isSettled else { return }
         let isComplete = hasAllRooms && others.allSatisfy { peers[$0]?.isBehind == false }
-        isSettled = isComplete || began + Self.learningMilliseconds <= now
+        isSettled = isComplete || began.adding(milliseconds: Self.learningMilliseconds) <= now
     }
 
     /// What other nodes are to hear now.
     mutating func letters(
         to others: [NodeID],
-        now: UInt64
+        now: WallTime
     ) -> [(to: NodeID, letter: PeerPresence)] {
         defer {
             outbox = []
@@ -129,11 +134,13 @@ extension PresenceBook {
         guard !others.isEmpty else { return [] }
         var letters: [(to: NodeID, letter: PeerPresence)] = []
         var wants: [NodeID] = []
-        if lastWish + intervalMilliseconds <= now {
+        if lastWish.adding(milliseconds: intervalMilliseconds) <= now {
             wants = others.filter { peers[$0]?.isBehind ?? true }
             if !wants.isEmpty { lastWish = now }
         }
-        if !outbox.isEmpty || !wants.isEmpty || lastLetter + intervalMilliseconds <= now {
+        if !outbox.isEmpty || !wants.isEmpty
+            || lastLetter.adding(milliseconds: intervalMilliseconds) <= now
+        {
             lastLetter = now
             for people in parts(of: outbox) {
                 letterNumber += 1
@@ -166,14 +173,14 @@ extension PresenceBook {
     private func letter(
         _ part: PeerPresence.Part,
         _ number: UInt64,
-        _ now: UInt64
+        _ now: WallTime
     ) -> PeerPresence {
         PeerPresence(
             from: node,
             life: life,
             part,
             number: number,
-            knownFor: now - min(now, knownSince)
+            knownFor: now.milliseconds(since: knownSince)
         )
     }
 
@@ -181,18 +188,18 @@ extension PresenceBook {
     private func person(
         _ number: Int,
         for node: NodeID? = nil,
-        _ now: UInt64
+        _ now: WallTime
     ) -> PeerPresence.Person {
-        func ago(_ time: UInt64) -> UInt64 { now - min(now, time) }
+        func ago(_ time: WallTime) -> UInt64 { now.milliseconds(since: time) }
         let person = people[number]
         var word = PeerPresence.Person(person.userID, person.own)
-        word.activeAgo = person.active == 0 ? nil : ago(person.active)
-        if person.status.time > 0 {
+        word.activeAgo = person.active == .zero ? nil : ago(person.active)
+        if person.status.time > .zero {
             word.status = PeerPresence.Status(person.status.text, ago: ago(person.status.time))
         }
         guard let node else { return word }
         word.recalled = person.reports.first { $0.node == node }?.presence ?? .offline
-        if stamps[number] > 0, let told = person.told {
+        if stamps[number] > .zero, let told = person.told {
             word.told = PeerPresence.Told(told, ago: ago(stamps[number]))
         }
         return word

@@ -24,9 +24,10 @@ struct PresenceBook: Sendable {
     static let learningMilliseconds: UInt64 = 10_000
 
     struct Device: Sendable {
-        let id: String
+        /// Nil for an entry that another node recalled from before this node started.
+        let id: DeviceID?
         var presence: Presence
-        var until: UInt64
+        var until: WallTime
     }
 
     /// What another node says of a person's devices there.
@@ -34,24 +35,24 @@ struct PresenceBook: Sendable {
         let node: NodeID
         var presence: Presence
         /// Set once that node may have forgotten it.
-        var until = UInt64.max
+        var until = WallTime.distantFuture
     }
 
     struct Status: Sendable {
         var text = ""
-        /// When they said so; 0 for never.
-        var time: UInt64 = 0
+        /// When they said so; `.zero` for never.
+        var time = WallTime.zero
     }
 
     struct Person: Sendable {
-        let userID: String
+        let userID: UserID
         var devices: [Device] = []
         var reports: [Report] = []
         var status = Status()
-        /// When they last did something, at whichever node; 0 for never.
-        var active: UInt64 = 0
+        /// When they last did something, at whichever node; `.zero` for never.
+        var active = WallTime.zero
         /// The same, as others may know: what somebody does while they are offline is not told.
-        var shown: UInt64 = 0
+        var shown = WallTime.zero
 
         /// By number, as last read.
         var rooms: [Int32] = []
@@ -59,39 +60,40 @@ struct PresenceBook: Sendable {
 
         /// What those who share a room with them were told; nil where that was before anybody's memory.
         var told: Presence? = .offline
-        var toldStatus: UInt64 = 0
+        var toldStatus = WallTime.zero
         /// There are people who were not told yet: they met them since.
         var isNew = false
 
         /// What the other nodes were told, and when.
         var sent = Presence.offline
-        var sentStatus: UInt64 = 0
-        var sentActive: UInt64 = 0
-        var sentTime: UInt64 = 0
+        var sentStatus = WallTime.zero
+        var sentActive = WallTime.zero
+        var sentTime = WallTime.zero
 
         /// A sync of theirs has looked, and has not been rung since.
         var hears = false
-        var rung: UInt64 = 0
+        var rung = WallTime.zero
         /// Up to here their rooms were looked at for a reason to ring.
-        var checked: UInt64 = 0
+        var checked = WallTime.zero
 
-        init(_ userID: String) { self.userID = userID }
+        init(_ userID: UserID) { self.userID = userID }
 
         /// By their devices at this node.
         var own: Presence { devices.map(\.presence).max() ?? .offline }
 
-        func presence(at now: UInt64) -> Presence {
+        func presence(at now: WallTime) -> Presence {
             let best = max(own, reports.map(\.presence).max() ?? .offline)
-            return best == .online && active + PresenceBook.idleMilliseconds <= now
+            return best == .online
+                && active.adding(milliseconds: PresenceBook.idleMilliseconds) <= now
                 ? .unavailable : best
         }
     }
 
     struct Room: Sendable {
-        let id: String
+        let id: RoomID
         var people = 0
         /// Stamp of the last change of somebody's presence there.
-        var changed: UInt64 = 0
+        var changed = WallTime.zero
         /// Whose rooms are being looked at: see `news`.
         var round: UInt64 = 0
     }
@@ -102,34 +104,35 @@ struct PresenceBook: Sendable {
     /// The minimum time between two published changes of one user, and the maximum time between two
     /// messages to the other nodes.
     let intervalMilliseconds: UInt64
-    let began: UInt64
+    let began: WallTime
     /// What changed before that, nobody remembers.
-    var knownSince: UInt64
+    var knownSince: WallTime
     /// Whether all has been heard that others know.
     var isSettled = false
 
-    var numbers: [String: Int] = [:]
+    var numbers: [UserID: Int] = [:]
     var people: [Person] = []
-    /// By person: when to look at them next; and a stamp of what others were last told of them, 0 for nothing.
-    var due: [UInt64] = []
-    var stamps: [UInt64] = []
-    /// Milliseconds of the clock, or just past the last one that was given out.
-    var lastStamp: UInt64 = 0
-    var lastChange: UInt64 = 0
+    /// For each user: the time of the next review, and the time of the last published change
+    /// (`.zero` if there was none).
+    var due: [WallTime] = []
+    var stamps: [WallTime] = []
+    /// The current time, or just past the last one that was given out.
+    var lastStamp = WallTime.zero
+    var lastChange = WallTime.zero
 
     var rooms: [Room] = []
-    var roomNumbers: [String: Int32] = [:]
+    var roomNumbers: [RoomID: Int32] = [:]
     var freeRooms: [Int32] = []
     var round: UInt64 = 0
     /// Whose rooms have to be read, and in which order; by how often that was asked for.
-    private var unread: [String: UInt64] = [:]
-    private var unreadOrder: [String] = []
+    private var unread: [UserID: UInt64] = [:]
+    private var unreadOrder: [UserID] = []
     private var readings: UInt64 = 0
 
     /// Who was told things that nobody remembers.
-    var strangers: Set<String> = []
+    var strangers: Set<UserID> = []
     var ringsAt = 0
-    var lastForgotten: UInt64 = 0
+    var lastForgotten = WallTime.zero
 
     // Of other nodes: see PresenceBook+Peers.swift.
     var peers: [NodeID: Peer] = [:]
@@ -138,10 +141,10 @@ struct PresenceBook: Sendable {
     /// Nodes that asked for everything.
     var owed: Set<NodeID> = []
     var letterNumber: UInt64 = 0
-    var lastLetter: UInt64 = 0
-    var lastWish: UInt64 = 0
+    var lastLetter = WallTime.zero
+    var lastWish = WallTime.zero
 
-    init(of node: NodeID, life: UInt32, intervalMilliseconds: UInt64, now: UInt64) {
+    init(of node: NodeID, life: UInt32, intervalMilliseconds: UInt64, now: WallTime) {
         self.node = node
         self.life = life
         self.intervalMilliseconds = intervalMilliseconds
@@ -150,14 +153,14 @@ struct PresenceBook: Sendable {
     }
 
     /// Nil where there is no place for more people.
-    mutating func number(of userID: String) -> Int? {
+    mutating func number(of userID: UserID) -> Int? {
         if let known = numbers[userID] { return known }
         guard people.count < Self.peopleMax else { return nil }
         let number = people.count
         numbers[userID] = number
         people.append(Person(userID))
-        due.append(0)
-        stamps.append(0)
+        due.append(.zero)
+        stamps.append(.zero)
         wantRooms(of: userID)
         return number
     }
@@ -167,14 +170,14 @@ struct PresenceBook: Sendable {
     /// A client asks for news, and waits for so long. That says that somebody is there, unless it says otherwise;
     /// `offline` says nothing.
     mutating func sync(
-        _ userID: String,
-        _ deviceID: String,
+        _ userID: UserID,
+        _ deviceID: DeviceID,
         saying word: Presence?,
         waiting milliseconds: UInt64,
-        now: UInt64
+        now: WallTime
     ) {
         guard word != .offline, let number = number(of: userID) else { return }
-        let until = now + milliseconds + Self.graceMilliseconds
+        let until = now.adding(milliseconds: milliseconds + Self.graceMilliseconds)
         hold(word ?? .online, number, deviceID, until: until, now)
         // A client that says so knows. Of others that only ask, nobody knows whether somebody sits there.
         if word == .online { touch(number, now) }
@@ -183,9 +186,9 @@ struct PresenceBook: Sendable {
     mutating func set(
         _ presence: Presence,
         status: String,
-        of userID: String,
-        _ deviceID: String,
-        now: UInt64
+        of userID: UserID,
+        _ deviceID: DeviceID,
+        now: WallTime
     ) {
         guard let number = number(of: userID) else { return }
         if people[number].status.text != status {
@@ -193,25 +196,31 @@ struct PresenceBook: Sendable {
         }
         if presence == .offline {
             // What is recalled of the time before a start holds no longer, either.
-            people[number].devices.removeAll { $0.id == deviceID || $0.id.isEmpty }
+            people[number].devices.removeAll { $0.id == deviceID || $0.id == nil }
         } else {
-            hold(presence, number, deviceID, until: now + Self.wordMilliseconds, now)
+            hold(
+                presence,
+                number,
+                deviceID,
+                until: now.adding(milliseconds: Self.wordMilliseconds),
+                now
+            )
         }
         if presence == .online { touch(number, now) }
-        due[number] = 0
+        due[number] = .zero
     }
 
     private mutating func hold(
         _ presence: Presence,
         _ number: Int,
-        _ deviceID: String,
-        until: UInt64,
-        _ now: UInt64
+        _ deviceID: DeviceID,
+        until: WallTime,
+        _ now: WallTime
     ) {
         if let place = people[number].devices.firstIndex(where: { $0.id == deviceID }),
             people[number].devices[place].until > now
         {
-            if people[number].devices[place].presence != presence { due[number] = 0 }
+            if people[number].devices[place].presence != presence { due[number] = .zero }
             people[number].devices[place].presence = presence
             people[number].devices[place].until = max(people[number].devices[place].until, until)
             return
@@ -219,69 +228,71 @@ struct PresenceBook: Sendable {
         people[number].devices.removeAll { $0.id == deviceID }
         people[number].devices.append(Device(id: deviceID, presence: presence, until: until))
         if presence == .online { touch(number, now) }
-        due[number] = 0
+        due[number] = .zero
     }
 
     /// Somebody does something that shows that they are there.
-    mutating func act(_ userID: String, now: UInt64) {
+    mutating func act(_ userID: UserID, now: WallTime) {
         if let number = number(of: userID) { touch(number, now) }
     }
 
-    private mutating func touch(_ number: Int, _ now: UInt64) {
+    private mutating func touch(_ number: Int, _ now: WallTime) {
         people[number].active = max(people[number].active, now)
         if people[number].told == .unavailable
-            || people[number].sentActive + Self.activityMilliseconds <= now
+            || people[number].sentActive.adding(milliseconds: Self.activityMilliseconds) <= now
         {
-            due[number] = 0
+            due[number] = .zero
         }
     }
 
     /// These devices are logged out.
     /// - Parameter devices: nil for a person who is gone.
-    mutating func end(_ userID: String, devices: [String]?, now: UInt64) {
+    mutating func end(_ userID: UserID, devices: [DeviceID]?, now: WallTime) {
         guard let number = numbers[userID] else { return }
         if let devices {
-            people[number].devices.removeAll { devices.contains($0.id) }
+            people[number].devices.removeAll { $0.id.map(devices.contains) ?? false }
         } else {
             people[number].devices = []
             people[number].status = Status(text: "", time: now)
         }
-        due[number] = 0
+        due[number] = .zero
     }
 
     // MARK: Time
 
     /// Looks at everybody with whom something may be different by now.
-    mutating func review(now: UInt64) {
+    mutating func review(now: WallTime) {
         for number in due.indices where due[number] <= now { review(number, now) }
     }
 
-    private mutating func review(_ number: Int, _ now: UInt64) {
+    private mutating func review(_ number: Int, _ now: WallTime) {
         people[number].devices.removeAll { $0.until <= now }
         people[number].reports.removeAll { $0.until <= now }
         let presence = people[number].presence(at: now)
         if presence != .offline { people[number].shown = people[number].active }
         let person = people[number]
         var next = min(
-            person.devices.map(\.until).min() ?? .max,
-            person.reports.map(\.until).min() ?? .max
+            person.devices.map(\.until).min() ?? .distantFuture,
+            person.reports.map(\.until).min() ?? .distantFuture
         )
-        if presence == .online { next = min(next, person.active + Self.idleMilliseconds) }
+        if presence == .online {
+            next = min(next, person.active.adding(milliseconds: Self.idleMilliseconds))
+        }
 
         if person.own != person.sent || person.status.time != person.sentStatus
-            || person.active >= person.sentActive + Self.activityMilliseconds
+            || person.active >= person.sentActive.adding(milliseconds: Self.activityMilliseconds)
         {
-            if person.sentTime + intervalMilliseconds <= now {
+            if person.sentTime.adding(milliseconds: intervalMilliseconds) <= now {
                 send(number, now)
             } else {
-                next = min(next, person.sentTime + intervalMilliseconds)
+                next = min(next, person.sentTime.adding(milliseconds: intervalMilliseconds))
             }
         }
         if person.told != presence || person.status.time != person.toldStatus || person.isNew {
             let mayCome = person.told == nil && presence == .offline
             let due = max(
-                stamps[number] + intervalMilliseconds,
-                mayCome ? began + Self.returnMilliseconds : 0
+                stamps[number].adding(milliseconds: intervalMilliseconds),
+                mayCome ? began.adding(milliseconds: Self.returnMilliseconds) : .zero
             )
             if due > now {
                 next = min(next, due)
@@ -292,7 +303,7 @@ struct PresenceBook: Sendable {
         due[number] = next
     }
 
-    private mutating func send(_ number: Int, _ now: UInt64) {
+    private mutating func send(_ number: Int, _ now: WallTime) {
         people[number].sent = people[number].own
         people[number].sentStatus = people[number].status.time
         people[number].sentActive = people[number].active
@@ -300,11 +311,11 @@ struct PresenceBook: Sendable {
         outbox.append(number)
     }
 
-    private mutating func tell(_ number: Int, _ presence: Presence, _ now: UInt64) {
+    private mutating func tell(_ number: Int, _ presence: Presence, _ now: WallTime) {
         people[number].told = presence
         people[number].toldStatus = people[number].status.time
         people[number].isNew = false
-        lastStamp = max(now, lastStamp + 1)
+        lastStamp = max(now, lastStamp.adding(milliseconds: 1))
         lastChange = lastStamp
         stamps[number] = lastStamp
         for room in people[number].rooms { rooms[Int(room)].changed = lastStamp }
@@ -313,11 +324,11 @@ struct PresenceBook: Sendable {
     // MARK: Rooms
 
     /// Their rooms are others than they were.
-    mutating func noteRooms(of userID: String) {
+    mutating func noteRooms(of userID: UserID) {
         if numbers[userID] != nil { wantRooms(of: userID) }
     }
 
-    private mutating func wantRooms(of userID: String) {
+    private mutating func wantRooms(of userID: UserID) {
         readings += 1
         if unread.updateValue(readings, forKey: userID) == nil { unreadOrder.append(userID) }
     }
@@ -325,10 +336,10 @@ struct PresenceBook: Sendable {
     var hasAllRooms: Bool { unread.isEmpty }
 
     /// As of when somebody's rooms are to be read; nil where they are known.
-    func reading(of userID: String) -> UInt64? { unread.isEmpty ? nil : unread[userID] }
+    func reading(of userID: UserID) -> UInt64? { unread.isEmpty ? nil : unread[userID] }
 
     /// Whose rooms are to be read next. Who is not read now has another turn.
-    mutating func takeUnread(_ count: Int) -> [(userID: String, reading: UInt64)] {
+    mutating func takeUnread(_ count: Int) -> [(userID: UserID, reading: UInt64)] {
         let taken = unreadOrder.prefix(count)
         unreadOrder.removeFirst(taken.count)
         let wanted = taken.compactMap { user in unread[user].map { (user, $0) } }
@@ -337,7 +348,7 @@ struct PresenceBook: Sendable {
     }
 
     /// - Parameter reading: what was said of them before they were read.
-    mutating func setRooms(of userID: String, _ roomIDs: [String], reading: UInt64) {
+    mutating func setRooms(of userID: UserID, _ roomIDs: [RoomID], reading: UInt64) {
         // They changed since, or another reading was faster: that one counts.
         guard unread[userID] == reading else { return }
         unread[userID] = nil
@@ -353,12 +364,12 @@ struct PresenceBook: Sendable {
         for room in before.subtracting(now) { leave(room) }
         // Who was heard of before their rooms were known may have been passed over.
         let isLate = people[number].hasRooms ? people[number].told != .offline : isSettled
-        if !entered.isEmpty, stamps[number] > 0, isLate { people[number].isNew = true }
+        if !entered.isEmpty, stamps[number] > .zero, isLate { people[number].isNew = true }
         people[number].hasRooms = true
-        due[number] = 0
+        due[number] = .zero
     }
 
-    private mutating func room(_ roomID: String) -> Int32 {
+    private mutating func room(_ roomID: RoomID) -> Int32 {
         if let known = roomNumbers[roomID] { return known }
         let number = freeRooms.popLast() ?? Int32(rooms.count)
         if Int(number) == rooms.count {
@@ -380,8 +391,9 @@ struct PresenceBook: Sendable {
     // MARK: Forgetting
 
     /// Makes room for others where there is none: of those who are gone, the half that is so the longest.
-    mutating func forget(now: UInt64) {
-        guard people.count >= Self.peopleMax, lastForgotten + 60_000 <= now else { return }
+    mutating func forget(now: WallTime) {
+        guard people.count >= Self.peopleMax, lastForgotten.adding(milliseconds: 60_000) <= now
+        else { return }
         lastForgotten = now
         let gone = people.indices.filter {
             people[$0].presence(at: now) == .offline && people[$0].told != nil

@@ -1,5 +1,6 @@
 package import Homeserver
 package import MatrixModel
+package import Primitives
 
 /// What whoever sent a command does about its outcome. Under one ID it does once what it does, however
 /// often it is sent (architecture 2.2), so it is sent again, after ever longer pauses, until it is answered
@@ -20,17 +21,16 @@ package struct CommandRetry: Sendable {
     private let patienceMilliseconds: UInt64
     private var pauseMilliseconds = CommandRetry.firstPauseMilliseconds
     /// Set at the first failure: most commands never have one, and cost no look at a clock.
-    private var deadline: UInt64?
+    private var deadline: MonotonicTime?
 
     /// - Parameter patienceMilliseconds: How long it goes on after the first attempt that failed.
     package init(patienceMilliseconds: UInt64) {
         self.patienceMilliseconds = patienceMilliseconds
     }
 
-    /// - Parameter now: Nanoseconds of a clock that only goes forward.
     package mutating func step(
         after outcome: CommandOutcome,
-        now: @autoclosure () -> UInt64
+        now: @autoclosure () -> MonotonicTime
     ) -> Step {
         let why: String
         switch outcome {
@@ -40,10 +40,10 @@ package struct CommandRetry: Sendable {
         case .outcomeUnknown: why = ""
         }
         let now = now()
-        let deadline = self.deadline ?? now + patienceMilliseconds * 1_000_000
+        let deadline = self.deadline ?? now.adding(milliseconds: patienceMilliseconds)
         self.deadline = deadline
         let pause = pauseMilliseconds
-        guard now + pause * 1_000_000 < deadline else { return .giveUp(why) }
+        guard now.adding(milliseconds: pause) < deadline else { return .giveUp(why) }
         pauseMilliseconds = min(2 * pause, Self.pauseMillisecondsMax)
         return .sendAgain(afterMilliseconds: pause)
     }

@@ -8,8 +8,7 @@ import Raft
 extension HostTurn {
     /// Takes over what nodes promised each other.
     ///
-    /// - Parameter now: nanoseconds of the clock that `support` goes by.
-    mutating func take(_ support: NodeSupport, now: UInt64) {
+    mutating func take(_ support: NodeSupport, now: MonotonicTime) {
         watch.support = support
         let isUnfit = watch.isUnfit
         for id in partitions { with(id) { $0.take(support, now, isUnfit: isUnfit) } }
@@ -17,7 +16,7 @@ extension HostTurn {
 
     /// Takes in what another node says of its replicas.
     mutating func take(_ pulse: Pulse, _ output: inout HostOutput) {
-        watch.clocks.note(pulse.from, wallMilliseconds: pulse.wallMilliseconds, tick: tick)
+        watch.clocks.note(pulse.from, wallTime: pulse.wallTime, tick: tick)
         watch.lastPulses[pulse.from] = pulse.replicas
         watch.ended.remove(pulse.from)
         watch.spaces[pulse.from] = pulse.space
@@ -54,7 +53,7 @@ extension HostTurn {
         } else {
             watch.clocks.voters = with(.control) { $0.raft.configuration.voters.map(\.node) } ?? []
         }
-        let off = watch.clocks.judge(wallMilliseconds: moment.machineMilliseconds, tick: tick)
+        let off = watch.clocks.judge(now: moment.machineTime, tick: tick)
         if off != 0 || watch.isOffTime { output.aheadMilliseconds = off }
         watch.isOffTime = off != 0
         guard !watch.nodes.isEmpty, watch.support != nil else { return }
@@ -149,7 +148,7 @@ extension HostTurn {
         _ moment: Moment,
         _ output: inout HostOutput
     ) {
-        let time = max(HybridTimestamp(milliseconds: moment.wallMilliseconds), settled)
+        let time = max(HybridTimestamp(moment.wallTime), settled)
         for id in partitions {
             with(id) { $0.closeTime(floor, upTo: time) }
             tellClosed(id, &output)
@@ -186,7 +185,7 @@ extension HostTurn {
                 from: own,
                 number: number,
                 heard: watch.heard[node] ?? 0,
-                wallMilliseconds: moment.machineMilliseconds,
+                wallTime: moment.machineTime,
                 floor: floor,
                 // Whoever must not lead has room for nobody.
                 space: watch.isUnfit ? .critical : space,
@@ -201,16 +200,16 @@ extension HostTurn {
     ///
     /// But where the time of all nodes was set back, what they had committed lies ahead of it, and what follows
     /// goes on from there. Floors go along, or nothing of that would be closed until time has caught up.
-    func floorTime(_ wallMilliseconds: UInt64, _ settled: HybridTimestamp) -> HybridTimestamp {
-        let ahead = watch.clocks.aheadMilliseconds(wallMilliseconds: wallMilliseconds, tick: tick)
-        let behind = ahead < 0 ? min(ahead.magnitude, wallMilliseconds) : 0
-        return max(HybridTimestamp(milliseconds: wallMilliseconds - behind), settled)
+    func floorTime(_ now: WallTime, _ settled: HybridTimestamp) -> HybridTimestamp {
+        let ahead = watch.clocks.aheadMilliseconds(now: now, tick: tick)
+        let behind = ahead < 0 ? ahead.magnitude : 0
+        return max(HybridTimestamp(now.subtracting(milliseconds: behind)), settled)
     }
 }
 
 extension PartitionReplica {
     /// Takes over what the nodes of this partition's members promised each other.
-    mutating func take(_ support: NodeSupport, _ now: UInt64, isUnfit: Bool) {
+    mutating func take(_ support: NodeSupport, _ now: MonotonicTime, isUnfit: Bool) {
         guard raft.settings.usesStoreLiveness else { return }
         var view = SupportView(given: [], received: [])
         for member in raft.configuration.members where member != raft.id {
@@ -221,7 +220,7 @@ extension PartitionReplica {
                 received.endsNanoseconds > now
             else { continue }
             // The tick that has begun does not count: the next may come at any moment.
-            let ticks = (received.endsNanoseconds - now) / TickPace.tickNanoseconds
+            let ticks = received.endsNanoseconds.nanoseconds(since: now) / TickPace.tickNanoseconds
             guard ticks > 0 else { continue }
             view.received.append(
                 SupportView.Received(by: member, epoch: received.epoch, remainingTicks: ticks)

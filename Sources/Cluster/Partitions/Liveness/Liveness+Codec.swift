@@ -11,7 +11,7 @@ extension SupportRequest: PeerPayload {
     package func encode(into writer: inout ByteWriter) {
         writer.u32(from.raw)
         writer.varint(life)
-        writer.u64(sentNanoseconds)
+        writer.u64(sentNanoseconds.nanoseconds)
         writer.varint(nanoseconds)
         writer.u64(foundFloor.raw)
         writer.u64(floor.raw)
@@ -22,12 +22,12 @@ extension SupportRequest: PeerPayload {
         self.init(
             from: NodeID(try reader.u32()),
             life: try reader.varint(),
-            sentNanoseconds: try reader.u64(),
+            sentNanoseconds: MonotonicTime(nanoseconds: try reader.u64()),
             nanoseconds: try reader.varint(),
             foundFloor: HybridTimestamp(try reader.u64()),
             floor: HybridTimestamp(try reader.u64())
         )
-        begunMilliseconds = try reader.varint()
+        begunMilliseconds = try reader.wallTime()
     }
 }
 
@@ -37,7 +37,7 @@ extension SupportAnswer: PeerPayload {
     package func encode(into writer: inout ByteWriter) {
         writer.u32(from.raw)
         writer.varint(life)
-        writer.u64(sentNanoseconds)
+        writer.u64(sentNanoseconds.nanoseconds)
         writer.varint(nanoseconds)
         writer.varint(epoch)
     }
@@ -46,7 +46,7 @@ extension SupportAnswer: PeerPayload {
         self.init(
             from: NodeID(try reader.u32()),
             life: try reader.varint(),
-            sentNanoseconds: try reader.u64(),
+            sentNanoseconds: MonotonicTime(nanoseconds: try reader.u64()),
             nanoseconds: try reader.varint(),
             epoch: try reader.varint()
         )
@@ -65,7 +65,7 @@ extension Pulse: PeerPayload {
         writer.u32(from.raw)
         writer.u64(number)
         writer.u64(heard)
-        writer.varint(wallMilliseconds)
+        writer.varint(wallTime)
         writer.u64(floor.raw)
         writer.u8(UInt8(space.rawValue))
         writer.varint(replicas.count)
@@ -76,7 +76,7 @@ extension Pulse: PeerPayload {
         let from = NodeID(try reader.u32())
         let number = try reader.u64()
         let heard = try reader.u64()
-        let wallMilliseconds = try reader.varint()
+        let wallTime = try reader.wallTime()
         let floor = HybridTimestamp(try reader.u64())
         let level = try reader.u8()
         guard let space = StorageSpace(rawValue: Int(level)) else {
@@ -90,7 +90,7 @@ extension Pulse: PeerPayload {
             from: from,
             number: number,
             heard: heard,
-            wallMilliseconds: wallMilliseconds,
+            wallTime: wallTime,
             floor: floor,
             space: space,
             replicas: replicas

@@ -66,15 +66,15 @@ package struct NodeLiveness: Sendable {
     private struct Promise: Sendable {
         var to: NodeID
         var life: UInt64
-        var begunMilliseconds: UInt64
+        var begunMilliseconds: WallTime
         /// As the newest request said it.
         var foundFloor: HybridTimestamp
         var floor: HybridTimestamp
         /// The newest request taken in: late ones must not keep a silent node alive.
-        var askedNanoseconds: UInt64
+        var askedAt: MonotonicTime
         var epoch: UInt64
         /// By this node's clock; nil once it was withdrawn.
-        var endsNanoseconds: UInt64?
+        var endsNanoseconds: MonotonicTime?
 
         init(_ request: SupportRequest) {
             to = request.from
@@ -82,7 +82,7 @@ package struct NodeLiveness: Sendable {
             begunMilliseconds = request.begunMilliseconds
             foundFloor = request.foundFloor
             floor = request.floor
-            askedNanoseconds = 0
+            askedAt = .zero
             epoch = 0
         }
 
@@ -103,19 +103,19 @@ package struct NodeLiveness: Sendable {
         /// Not asked yet.
         case none
         /// It was told to sync. Waited so long already, as of the last look.
-        case awaited(nanoseconds: UInt64, lookedAt: UInt64)
+        case awaited(nanoseconds: UInt64, lookedAt: MonotonicTime)
     }
 
     /// Whether the host goes on. It has something to do ten times a second; a read that hangs, or a lock, may
     /// hold it up while everything else here goes on.
     private struct HostWatch: Sendable {
         private var steps: UInt64 = 0
-        private var lookedAt: UInt64 = 0
+        private var lookedAt = MonotonicTime.zero
         /// How long it has finished nothing, as of the last look.
         private(set) var stillNanoseconds: UInt64 = 0
 
-        mutating func look(_ steps: UInt64, now: UInt64) {
-            let passed = min(now - min(lookedAt, now), NodeLiveness.lookEveryNanoseconds)
+        mutating func look(_ steps: UInt64, now: MonotonicTime) {
+            let passed = min(now.nanoseconds(since: lookedAt), NodeLiveness.lookEveryNanoseconds)
             stillNanoseconds = steps == self.steps ? stillNanoseconds + passed : 0
             (self.steps, lookedAt) = (steps, now)
         }
@@ -127,16 +127,16 @@ package struct NodeLiveness: Sendable {
 
     private let node: NodeID
     private let life: UInt64
-    private let begunMilliseconds: UInt64
+    private let begunMilliseconds: WallTime
     private let foundFloor: HybridTimestamp
     private let settings: LivenessSettings
     private var peers: [NodeID] = []
     private var promises: [Promise] = []
     private var received: [NodeSupport.Received] = []
     private var withdrawals: UInt64 = 0
-    private var nextRequests: UInt64 = 0
+    private var nextRequests = MonotonicTime.zero
     /// When this start first asked: answers to what was asked before are none of its business.
-    private var firstRequests: UInt64?
+    private var firstRequests: MonotonicTime?
     private var syncsSeen: UInt64 = 0
     private var proof = DiskProof.none
     private var host = HostWatch()
@@ -154,7 +154,7 @@ package struct NodeLiveness: Sendable {
     package init(
         _ node: NodeID,
         life: UInt64,
-        begunMilliseconds: UInt64 = 0,
+        begunMilliseconds: WallTime = .zero,
         foundFloor: HybridTimestamp = .zero,
         settings: LivenessSettings = LivenessSettings()
     ) {
@@ -167,32 +167,32 @@ package struct NodeLiveness: Sendable {
 
     /// What a node says instead of its floor where nothing that it had promised is left to stand by: it is
     /// above all floors, and another one each time.
-    package static func beginning(wallMilliseconds: UInt64) -> HybridTimestamp {
-        HybridTimestamp(1 << 63 | HybridTimestamp(milliseconds: wallMilliseconds).raw)
+    package static func beginning(now: WallTime) -> HybridTimestamp {
+        HybridTimestamp(1 << 63 | HybridTimestamp(now).raw)
     }
 
-    /// When to call again although nothing came in, in nanoseconds of the node's monotonic clock; `max`
-    /// for never. A node without peers sleeps.
-    package var due: UInt64 {
-        var due = UInt64.max
-        for promise in promises { due = min(due, promise.endsNanoseconds ?? .max) }
+    /// When to call again although nothing came in; `.distantFuture` for never.
+    /// A node without peers sleeps.
+    package var due: MonotonicTime {
+        var due = MonotonicTime.distantFuture
+        for promise in promises { due = min(due, promise.endsNanoseconds ?? .distantFuture) }
         guard !peers.isEmpty else { return due }
         return switch proof {
         case .none: min(due, nextRequests)
-        case .awaited(_, let lookedAt): min(due, lookedAt + Self.lookEveryNanoseconds)
+        case .awaited(_, let lookedAt):
+            min(due, lookedAt.adding(nanoseconds: Self.lookEveryNanoseconds))
         }
     }
 
     /// - Parameters:
-    ///   - now: nanoseconds of the node's monotonic clock.
-    ///   - wallMilliseconds: the machine's date.
+    ///   - wallTime: the machine's date.
     ///   - syncs: how many syncs the log's disk has finished since the start.
     ///   - steps: how many the host has.
     ///   - floor: the node's clock floor, as it is on disk.
     package mutating func run(
         _ inputs: [LivenessInput],
-        now: UInt64,
-        wallMilliseconds: UInt64,
+        now: MonotonicTime,
+        wallTime: WallTime,
         syncs: UInt64,
         steps: UInt64,
         floor: HybridTimestamp = .zero
@@ -200,7 +200,7 @@ package struct NodeLiveness: Sendable {
         var output = LivenessOutput()
         // Time first: what came in may have waited for longer than a promise lasts.
         withdrawOver(now)
-        if hasStoodStill(now, wallMilliseconds) {
+        if hasStoodStill(now, wallTime) {
             received = []
             firstRequests = now
         }
@@ -228,8 +228,8 @@ package struct NodeLiveness: Sendable {
     }
 
     /// Whether what was promised to this node may be over, although its clock does not say so.
-    private mutating func hasStoodStill(_ now: UInt64, _ wallMilliseconds: UInt64) -> Bool {
-        let ahead = Int64(clamping: wallMilliseconds) - Int64(clamping: now / 1_000_000)
+    private mutating func hasStoodStill(_ now: MonotonicTime, _ wallTime: WallTime) -> Bool {
+        let ahead = Int64(clamping: wallTime.milliseconds) - Int64(clamping: now.milliseconds)
         defer { dateAhead = ahead }
         return dateAhead.map { ahead - $0 > Self.jumpMilliseconds } ?? false
     }
@@ -253,7 +253,7 @@ package struct NodeLiveness: Sendable {
 
     // MARK: Promises to others
 
-    private mutating func withdrawOver(_ now: UInt64) {
+    private mutating func withdrawOver(_ now: MonotonicTime) {
         for place in promises.indices {
             guard let ends = promises[place].endsNanoseconds, ends <= now else { continue }
             promises[place].endsNanoseconds = nil
@@ -269,7 +269,7 @@ package struct NodeLiveness: Sendable {
 
     private mutating func answer(
         _ request: SupportRequest,
-        _ now: UInt64,
+        _ now: MonotonicTime,
         _ output: inout LivenessOutput
     ) {
         guard request.from != node else { return }
@@ -279,12 +279,15 @@ package struct NodeLiveness: Sendable {
             refuse(request, max(known.life, request.life + 1), &output)
             return
         }
-        guard request.sentNanoseconds > known.askedNanoseconds else { return }
-        promises[place].askedNanoseconds = request.sentNanoseconds
+        guard request.sentNanoseconds > known.askedAt else { return }
+        promises[place].askedAt = request.sentNanoseconds
         promises[place].floor = request.floor
         let nanoseconds = min(request.nanoseconds, settings.supportNanoseconds)
         if known.endsNanoseconds == nil { promises[place].epoch = nextEpoch() }
-        promises[place].endsNanoseconds = max(known.endsNanoseconds ?? 0, now + nanoseconds)
+        promises[place].endsNanoseconds = max(
+            known.endsNanoseconds ?? .zero,
+            now.adding(nanoseconds: nanoseconds)
+        )
         let answer = SupportAnswer(
             from: node,
             life: known.life,
@@ -331,7 +334,7 @@ package struct NodeLiveness: Sendable {
     // MARK: Promises of others
 
     private mutating func ask(
-        _ now: UInt64,
+        _ now: MonotonicTime,
         _ syncs: UInt64,
         _ floor: HybridTimestamp,
         _ output: inout LivenessOutput
@@ -342,7 +345,7 @@ package struct NodeLiveness: Sendable {
         }
         syncsSeen = syncs
         proof = .none
-        nextRequests = now + settings.askEveryNanoseconds
+        nextRequests = now.adding(nanoseconds: settings.askEveryNanoseconds)
         guard host.stillNanoseconds < settings.hostNanosecondsMax else { return }
         firstRequests = firstRequests ?? now
         for peer in peers {
@@ -359,20 +362,20 @@ package struct NodeLiveness: Sendable {
         }
     }
 
-    private mutating func awaitDisk(_ now: UInt64, _ output: inout LivenessOutput) {
+    private mutating func awaitDisk(_ now: MonotonicTime, _ output: inout LivenessOutput) {
         guard case .awaited(let before, let lookedAt) = proof else {
             proof = .awaited(nanoseconds: 0, lookedAt: now)
             output.asksDisk = true
             return
         }
-        let waited = before + min(now - lookedAt, Self.lookEveryNanoseconds)
+        let waited = before + min(now.nanoseconds(since: lookedAt), Self.lookEveryNanoseconds)
         proof = .awaited(nanoseconds: waited, lookedAt: now)
         output.diskIsDead = waited >= settings.diskNanosecondsMax
     }
 
     private mutating func take(
         _ answer: SupportAnswer,
-        _ now: UInt64,
+        _ now: MonotonicTime,
         _ output: inout LivenessOutput
     ) {
         guard let firstRequests, answer.sentNanoseconds >= firstRequests else { return }
@@ -382,9 +385,8 @@ package struct NodeLiveness: Sendable {
         guard answer.life == life, answer.nanoseconds > 0, peers.contains(answer.from),
             answer.nanoseconds <= settings.supportNanoseconds, answer.sentNanoseconds <= now
         else { return }
-        let ends =
-            answer.sentNanoseconds + answer.nanoseconds
-            - answer.nanoseconds / settings.driftOneIn
+        let drift = answer.nanoseconds / settings.driftOneIn
+        let ends = answer.sentNanoseconds.adding(nanoseconds: answer.nanoseconds - drift)
         let promise = NodeSupport.Received(
             by: answer.from,
             epoch: answer.epoch,

@@ -17,9 +17,9 @@ package struct NodeSupport: Hashable, Sendable {
         package var by: NodeID
         package var epoch: UInt64
         /// When it ends, by this node's monotonic clock.
-        package var endsNanoseconds: UInt64
+        package var endsNanoseconds: MonotonicTime
 
-        package init(by: NodeID, epoch: UInt64, endsNanoseconds: UInt64) {
+        package init(by: NodeID, epoch: UInt64, endsNanoseconds: MonotonicTime) {
             self.by = by
             self.epoch = epoch
             self.endsNanoseconds = endsNanoseconds

@@ -30,9 +30,9 @@ struct PeerClocks: Sendable {
         Int64(tick * (TickPace.tickNanoseconds / 1_000_000))
     }
 
-    mutating func note(_ node: NodeID, wallMilliseconds: UInt64, tick: UInt64) {
+    mutating func note(_ node: NodeID, wallTime: WallTime, tick: UInt64) {
         // Clocks have 48 bits of milliseconds.
-        let base = Int64(min(wallMilliseconds, 1 << 48)) - Self.passed(tick)
+        let base = Int64(min(wallTime.milliseconds, 1 << 48)) - Self.passed(tick)
         guard let place = readings.firstIndex(where: { $0.node == node }) else {
             readings.append(Reading(node: node, bases: [base], tick: tick))
             return
@@ -43,38 +43,38 @@ struct PeerClocks: Sendable {
     }
 
     /// Whether a node takes the same for the time as this one does, by what it said last.
-    func agrees(_ node: NodeID, wallMilliseconds: UInt64, tick: UInt64) -> Bool {
+    func agrees(_ node: NodeID, now: WallTime, tick: UInt64) -> Bool {
         guard let reading = readings.first(where: { $0.node == node }),
             tick - reading.tick < Self.silentTicks, let base = reading.bases.max()
         else { return false }
-        let ahead = base + Self.passed(tick) - Int64(clamping: wallMilliseconds)
+        let ahead = base + Self.passed(tick) - Int64(clamping: now.milliseconds)
         return ahead.magnitude <= HybridClock.aheadMax
     }
 
     /// Whether this node's time is right for sure where it seems to be: two others are heard, or one that agrees.
-    private func canJudge(wallMilliseconds: UInt64, tick: UInt64) -> Bool {
+    private func canJudge(now: WallTime, tick: UInt64) -> Bool {
         let heard = readings.filter { tick - $0.tick < Self.silentTicks }
         return heard.count > 1
-            || heard.contains { agrees($0.node, wallMilliseconds: wallMilliseconds, tick: tick) }
+            || heard.contains { agrees($0.node, now: now, tick: tick) }
     }
 
     /// How far most nodes are ahead of this one where that is more than clocks may differ; else zero. Where too few
     /// are heard to know who is wrong, what most said before still holds, and those of them who are left tell the time.
-    func offMilliseconds(wallMilliseconds: UInt64, tick: UInt64) -> Int64 {
-        let wall = Int64(clamping: wallMilliseconds)
+    func offMilliseconds(now: WallTime, tick: UInt64) -> Int64 {
+        let wall = Int64(clamping: now.milliseconds)
         // Asked in every turn: where all is well, it costs no allocation.
         let isWell = readings.allSatisfy {
             tick - $0.tick >= Self.silentTicks
-                || agrees($0.node, wallMilliseconds: wallMilliseconds, tick: tick)
+                || agrees($0.node, now: now, tick: tick)
         }
-        let ahead = isWell ? 0 : aheadMilliseconds(wallMilliseconds: wallMilliseconds, tick: tick)
+        let ahead = isWell ? 0 : aheadMilliseconds(now: now, tick: tick)
         let seemsOff = ahead.magnitude > HybridClock.aheadMax
         if seemsOff {
             // From a time that is too late there is no way back: that takes a majority of the voters.
             let agreeing = nodes(at: wall + ahead, tick: tick).count(where: voters.contains)
             if ahead < 0 || 2 * agreeing > voters.count { return ahead }
         }
-        guard let agreedBase, seemsOff || !canJudge(wallMilliseconds: wallMilliseconds, tick: tick)
+        guard let agreedBase, seemsOff || !canJudge(now: now, tick: tick)
         else { return 0 }
         let left = readings.filter {
             tick - $0.tick < Self.silentTicks && witnesses.contains($0.node)
@@ -85,13 +85,13 @@ struct PeerClocks: Sendable {
     }
 
     /// The same, and keeps it in mind for when they fall silent.
-    mutating func judge(wallMilliseconds: UInt64, tick: UInt64) -> Int64 {
-        let off = offMilliseconds(wallMilliseconds: wallMilliseconds, tick: tick)
+    mutating func judge(now: WallTime, tick: UInt64) -> Int64 {
+        let off = offMilliseconds(now: now, tick: tick)
         guard off != 0 else {
             (agreedBase, witnesses) = (nil, [])
             return 0
         }
-        let agreed = Int64(clamping: wallMilliseconds) + off
+        let agreed = Int64(clamping: now.milliseconds) + off
         agreedBase = agreed - Self.passed(tick)
         let agreeing = nodes(at: agreed, tick: tick)
         if !agreeing.isEmpty { witnesses = agreeing }
@@ -101,17 +101,17 @@ struct PeerClocks: Sendable {
     /// The others that take this for the time.
     private func nodes(at milliseconds: Int64, tick: UInt64) -> [NodeID] {
         readings.map(\.node).filter {
-            agrees($0, wallMilliseconds: UInt64(clamping: milliseconds), tick: tick)
+            agrees($0, now: WallTime(milliseconds: UInt64(clamping: milliseconds)), tick: tick)
         }
     }
 
     /// How far most nodes are ahead of this one, itself among them; below zero where they are behind. Of
     /// two, nobody knows who is wrong: each believes itself.
-    func aheadMilliseconds(wallMilliseconds: UInt64, tick: UInt64) -> Int64 {
+    func aheadMilliseconds(now: WallTime, tick: UInt64) -> Int64 {
         var ahead: [Int64] = [0]
         for reading in readings where tick - reading.tick < Self.silentTicks {
             guard let base = reading.bases.max() else { continue }
-            ahead.append(base + Self.passed(tick) - Int64(clamping: wallMilliseconds))
+            ahead.append(base + Self.passed(tick) - Int64(clamping: now.milliseconds))
         }
         ahead.sort()
         let (lower, upper) = (ahead[(ahead.count - 1) / 2], ahead[ahead.count / 2])

@@ -13,7 +13,7 @@ package struct Pulse: Hashable, Sendable {
     /// younger than that.
     package var heard: UInt64
     /// The sender's time, to be held against everybody else's.
-    package var wallMilliseconds: UInt64
+    package var wallTime: WallTime
     /// The node's clock floor, as it is on disk: no leader elected with a vote that one of `replicas`
     /// casts in a later term than it names records anything at or below it.
     package var floor: HybridTimestamp
@@ -25,7 +25,7 @@ package struct Pulse: Hashable, Sendable {
         from: NodeID,
         number: UInt64,
         heard: UInt64,
-        wallMilliseconds: UInt64,
+        wallTime: WallTime,
         floor: HybridTimestamp,
         space: StorageSpace = .enough,
         replicas: [ReplicaPulse]
@@ -33,7 +33,7 @@ package struct Pulse: Hashable, Sendable {
         self.from = from
         self.number = number
         self.heard = heard
-        self.wallMilliseconds = wallMilliseconds
+        self.wallTime = wallTime
         self.floor = floor
         self.space = space
         self.replicas = replicas

@@ -15,9 +15,9 @@ package struct SupportRequest: Hashable, Sendable {
     package var life: UInt64
     /// When that start was, by the machine's date. Two starts on the same disks, as they were, have the same
     /// number.
-    package var begunMilliseconds: UInt64
+    package var begunMilliseconds: WallTime
     /// By its own monotonic clock; nobody else reads it.
-    package var sentNanoseconds: UInt64
+    package var sentNanoseconds: MonotonicTime
     package var nanoseconds: UInt64
     /// The node's clock floor as this start found it on its disk. A start that goes on from disks on which
     /// nothing counts has a time of its own, above all that there are (`NodeLiveness.beginning`).
@@ -29,8 +29,8 @@ package struct SupportRequest: Hashable, Sendable {
     package init(
         from: NodeID,
         life: UInt64,
-        begunMilliseconds: UInt64 = 0,
-        sentNanoseconds: UInt64,
+        begunMilliseconds: WallTime = .zero,
+        sentNanoseconds: MonotonicTime,
         nanoseconds: UInt64,
         foundFloor: HybridTimestamp = .zero,
         floor: HybridTimestamp = .zero
@@ -52,7 +52,7 @@ package struct SupportAnswer: Hashable, Sendable {
     /// disks of the past, or on a copy of them.
     package var life: UInt64
     /// As it stood in the request.
-    package var sentNanoseconds: UInt64
+    package var sentNanoseconds: MonotonicTime
     /// What is promised: never more than was asked for; 0 to a start that is over.
     package var nanoseconds: UInt64
     /// Another one whenever a promise to that node was broken off, or forgotten by a restart.
@@ -61,7 +61,7 @@ package struct SupportAnswer: Hashable, Sendable {
     package init(
         from: NodeID,
         life: UInt64,
-        sentNanoseconds: UInt64,
+        sentNanoseconds: MonotonicTime,
         nanoseconds: UInt64,
         epoch: UInt64
     ) {

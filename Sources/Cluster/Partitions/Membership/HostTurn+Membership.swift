@@ -311,7 +311,7 @@ extension PartitionReplica {
     /// members before it, and those who elect the next leader may know nothing of that: but they have this
     /// record, and whoever they elect goes on behind its clock.
     private mutating func propose(_ change: ConfigurationChange, _ moment: Moment) {
-        let stamp = clock.next(wallMilliseconds: moment.wallMilliseconds)
+        let stamp = clock.next(now: moment.wallTime)
         let payload = EntryEnvelope.encode(
             retention: .passing,
             clock: stamp,

@@ -7,9 +7,9 @@ package struct BackupTroubles: PeerPayload {
     private static let targetsMax = 1_024
 
     /// By target, in words.
-    package var troubles: [String: String]
+    package var troubles: [ByteString: String]
 
-    package init(_ troubles: [String: String]) { self.troubles = troubles }
+    package init(_ troubles: [ByteString: String]) { self.troubles = troubles }
 
     package func encode(into writer: inout ByteWriter) {
         writer.texts(troubles)

@@ -113,7 +113,7 @@ private struct RaftLetter: PeerPayload {
 
 extension ByteWriter {
     /// Texts by their names, in the order of these.
-    mutating func texts(_ texts: [String: String]) {
+    mutating func texts(_ texts: [ByteString: String]) {
         varint(texts.count)
         for (name, text) in texts.sorted(by: { $0.key < $1.key }) {
             string(name)
@@ -123,8 +123,8 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    mutating func texts(limit: Int) throws(DecodeError) -> [String: String] {
-        var texts: [String: String] = [:]
+    mutating func texts(limit: Int) throws(DecodeError) -> [ByteString: String] {
+        var texts: [ByteString: String] = [:]
         for _ in 0..<(try count(limit: limit)) { texts[try string()] = try string() }
         return texts
     }

@@ -20,7 +20,7 @@ package struct PeerPresence: PeerPayload {
     }
 
     package struct Person: Hashable, Sendable {
-        package var userID: String
+        package var userID: UserID
         /// By their devices at the sender.
         package var presence: Presence
         /// By what the receiver said before it forgot everything.
@@ -30,7 +30,7 @@ package struct PeerPresence: PeerPayload {
         package var status: Status?
         package var told: Told?
 
-        package init(_ userID: String, _ presence: Presence) {
+        package init(_ userID: UserID, _ presence: Presence) {
             self.userID = userID
             self.presence = presence
         }

@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 
 /// Somebody types in a room, or has stopped. It is in the nodes' memory only, and nothing is promised of it:
@@ -5,12 +6,12 @@ package import Primitives
 package struct PeerTyping: PeerPayload {
     package static var kind: UInt8 { 4 }
 
-    package var roomID: String
-    package var userID: String
+    package var roomID: RoomID
+    package var userID: UserID
     /// How much longer it holds from when it is heard, for no two clocks agree; 0 for who has stopped.
     package var milliseconds: UInt64
 
-    package init(roomID: String, userID: String, milliseconds: UInt64) {
+    package init(roomID: RoomID, userID: UserID, milliseconds: UInt64) {
         self.roomID = roomID
         self.userID = userID
         self.milliseconds = milliseconds

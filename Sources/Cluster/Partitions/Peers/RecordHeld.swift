@@ -10,7 +10,7 @@ package struct RecordHeld: PeerPayload {
     /// Of the tree over the lines up to there.
     package var root: Digest
     /// The first line, from 1, where the sender's rows are not what its log says; 0 for none.
-    package var rowsDifferAt: UInt64
+    package var firstMismatch: UInt64
     package var start: Start
 
     /// The sender's last start.
@@ -25,17 +25,17 @@ package struct RecordHeld: PeerPayload {
         }
     }
 
-    package init(index: LogIndex, root: Digest, rowsDifferAt: UInt64, start: Start) {
+    package init(index: LogIndex, root: Digest, firstMismatch: UInt64, start: Start) {
         self.index = index
         self.root = root
-        self.rowsDifferAt = rowsDifferAt
+        self.firstMismatch = firstMismatch
         self.start = start
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(index.raw)
         writer.raw(root.bytes)
-        writer.varint(rowsDifferAt)
+        writer.varint(firstMismatch)
         writer.varint(start.number)
         writer.varint(start.found.raw)
     }
@@ -43,7 +43,7 @@ package struct RecordHeld: PeerPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         index = LogIndex(try reader.varint())
         root = Digest(try reader.raw(Digest.count))
-        rowsDifferAt = try reader.varint()
+        firstMismatch = try reader.varint()
         start = Start(number: try reader.varint(), found: LogIndex(try reader.varint()))
     }
 }

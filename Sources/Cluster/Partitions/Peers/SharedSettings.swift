@@ -8,9 +8,9 @@ package struct SharedSettings: PeerPayload {
     private static let valuesMax = 1_024
 
     /// By the settings' names.
-    package var values: [String: String]
+    package var values: [ByteString: String]
 
-    package init(_ values: [String: String]) { self.values = values }
+    package init(_ values: [ByteString: String]) { self.values = values }
 
     package func encode(into writer: inout ByteWriter) {
         writer.texts(values)

@@ -6,14 +6,15 @@ package struct SpentLimit: PeerPayload {
     package static var kind: UInt8 { 5 }
 
     /// Which limit, by its name at the gateways.
-    package var limit: String
+    package var limit: ByteString
     /// Whose.
-    package var principal: String
+    package var principal: ByteString
     package var cost: UInt64
     /// It turned out not to count.
     package var isGivenBack: Bool
 
-    package init(limit: String, principal: String, cost: UInt64, isGivenBack: Bool = false) {
+    package init(limit: ByteString, principal: ByteString, cost: UInt64, isGivenBack: Bool = false)
+    {
         self.limit = limit
         self.principal = principal
         self.cost = cost

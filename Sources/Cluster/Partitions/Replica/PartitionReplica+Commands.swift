@@ -34,8 +34,8 @@ extension PartitionReplica {
         if let delivery, waitsItsTurn(command, delivery, moment, &output) { return }
         let next = raft.last.index.next
         let context = DecisionContext(
-            wallMilliseconds: moment.wallMilliseconds,
-            recordMilliseconds: max(moment.wallMilliseconds, clock.last.milliseconds),
+            now: moment.wallTime,
+            recordTime: max(moment.wallTime, clock.last.wallTime),
             nextIndex: next,
             visible: visible
         )
@@ -135,7 +135,7 @@ extension PartitionReplica {
             return
         }
         let retention = EntryBody.retention(of: facts)
-        let stamp = clock.next(wallMilliseconds: moment.wallMilliseconds)
+        let stamp = clock.next(now: moment.wallTime)
         let payload = EntryEnvelope.encode(
             retention: retention == .kept ? .kept : .passing,
             clock: stamp

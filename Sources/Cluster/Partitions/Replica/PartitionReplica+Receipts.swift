@@ -13,16 +13,16 @@ struct CollectedReceipts: Sendable {
 
     private struct Place: Hashable, Sendable {
         var room: Int
-        var user: String
-        var type: String
-        var thread: String
+        var user: UserID
+        var type: ByteString
+        var thread: ByteString
     }
 
     /// In the order they came.
     private(set) var sets: [ReceiptsSet] = []
     private(set) var tokens: [UInt64] = []
     private(set) var count = 0
-    private var rooms: [String: Int] = [:]
+    private var rooms: [RoomID: Int] = [:]
     private var places: [Place: Int] = [:]
 
     var isEmpty: Bool { sets.isEmpty }

@@ -42,8 +42,8 @@ package enum HostInput: Sendable {
     case logSynced(batch: UInt64)
     /// What came of a `LogRead`.
     case logRead(PartitionID, CatchUp, NextEntries?)
-    /// What nodes promised each other has changed. `now` is by the clock that it goes by.
-    case support(NodeSupport, now: UInt64)
+    /// What nodes promised each other has changed.
+    case support(NodeSupport, now: MonotonicTime)
     /// What another node says of its replicas.
     case pulse(Pulse)
     /// Whether this host's replicas take anything on from now. Off, their cores refuse every

@@ -15,7 +15,7 @@ package struct RefusedClock: Hashable, Sendable {
 struct KnownTime: Sendable {
     /// The furthest that this node's time has been. Where the time of all nodes was set back, they
     /// go on above what they had recorded: nobody may have to wait until time has caught up.
-    private var furthestMilliseconds: UInt64
+    private var furthest: WallTime
     /// At or past the clocks of this host's partitions: what one of them brought is no news for the
     /// next.
     private var clock: HybridClock
@@ -23,19 +23,19 @@ struct KnownTime: Sendable {
     /// - Parameter floor: As it is stored. Time went on behind it until the next one was due.
     init(floor: HybridTimestamp) {
         let isStored = floor > .zero
-        furthestMilliseconds =
-            isStored ? floor.milliseconds + FloorKeeper.everyMilliseconds : 0
+        furthest =
+            isStored ? floor.wallTime.adding(milliseconds: FloorKeeper.everyMilliseconds) : .zero
         clock = HybridClock(last: floor)
     }
 
-    mutating func pass(_ wallMilliseconds: UInt64) {
-        furthestMilliseconds = max(furthestMilliseconds, wallMilliseconds)
+    mutating func pass(_ now: WallTime) {
+        furthest = max(furthest, now)
     }
 
     mutating func observe(_ reached: HybridTimestamp) { clock.observe(reached) }
 
     func admits(_ other: HybridTimestamp) -> Bool {
-        clock.admits(other, wallMilliseconds: furthestMilliseconds)
+        clock.admits(other, now: furthest)
     }
 }
 
@@ -43,12 +43,14 @@ extension HostTurn {
     /// A node whose time is far off that of most goes by theirs. Behind them it would refuse all they say, and
     /// ahead of them it would record what nobody takes over.
     mutating func tellTime(_ moment: inout Moment) {
-        let machine = moment.machineMilliseconds
-        let off = watch.clocks.offMilliseconds(wallMilliseconds: machine, tick: tick)
+        let machine = moment.machineTime
+        let off = watch.clocks.offMilliseconds(now: machine, tick: tick)
         moment.tick = tick
-        moment.wallMilliseconds = UInt64(clamping: Int64(clamping: machine) + off)
+        moment.wallTime = WallTime(
+            milliseconds: UInt64(clamping: Int64(clamping: machine.milliseconds) + off)
+        )
         // Pulses that had to wait make it seem ahead: that must not cost it what the others say.
-        knownTime.pass(max(machine, moment.wallMilliseconds))
+        knownTime.pass(max(machine, moment.wallTime))
     }
 
     /// Whether a clock that came with another node's message may be taken over. If not, the turn names
@@ -61,7 +63,7 @@ extension HostTurn {
         _ output: inout HostOutput
     ) -> Bool {
         guard !knownTime.admits(clock), !isTimely(replica.node, moment) else { return true }
-        let ahead = clock.milliseconds - moment.wallMilliseconds
+        let ahead = clock.wallTime.milliseconds(since: moment.wallTime)
         output.refusedClocks.append(
             RefusedClock(partition: partition, replica: replica, aheadMilliseconds: ahead)
         )
@@ -71,7 +73,7 @@ extension HostTurn {
     /// Whether a node's time is right, as far as this one can tell. Then its clocks are ahead because of what was
     /// recorded while the time of all nodes was: this one may have been off, or lost what it knew.
     func isTimely(_ node: NodeID, _ moment: Moment) -> Bool {
-        watch.clocks.agrees(node, wallMilliseconds: moment.wallMilliseconds, tick: tick)
+        watch.clocks.agrees(node, now: moment.wallTime, tick: tick)
     }
 
     /// What `target` records from now on comes after all that `source` has recorded. Whatever one
@@ -112,7 +114,7 @@ extension PartitionReplica {
             return RefusedClock(
                 partition: id,
                 replica: message.from,
-                aheadMilliseconds: brought.milliseconds - moment.wallMilliseconds
+                aheadMilliseconds: brought.wallTime.milliseconds(since: moment.wallTime)
             )
         }
         clock.observe(brought)

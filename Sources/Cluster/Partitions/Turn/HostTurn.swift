@@ -159,13 +159,13 @@ package struct HostTurn: Sendable {
     /// stop: its log or its rows cannot be trusted.
     package mutating func run(
         _ inputs: [HostInput],
-        wallMilliseconds: UInt64,
+        now: WallTime,
         entropy: [UInt8] = []
     ) throws -> HostOutput {
         var output = HostOutput()
-        var moment = Moment(wallMilliseconds: wallMilliseconds, tick: tick, entropy: entropy)
+        var moment = Moment(wallTime: now, tick: tick, entropy: entropy)
         tellTime(&moment)
-        membership.seconds = UInt32(truncatingIfNeeded: wallMilliseconds / 1_000)
+        membership.seconds = UInt32(truncatingIfNeeded: now.milliseconds / 1_000)
         let written = unwritten
         unwritten.removeAll(keepingCapacity: true)
         if written.contains(.keys) { carryClockOfKeys() }
@@ -198,11 +198,11 @@ package struct HostTurn: Sendable {
         var seen: Set<PartitionID> = []
         var room = settings.passRowBytes
         while !touched.isEmpty {
-            let now = touched.sorted()
+            let pending = touched.sorted()
             touched.removeAll(keepingCapacity: true)
-            seen.formUnion(now)
-            for id in now { try settle(id, moment, &room, &log, &batch, &output) }
-            try pump(now, moment, &output)
+            seen.formUnion(pending)
+            for id in pending { try settle(id, moment, &room, &log, &batch, &output) }
+            try pump(pending, moment, &output)
         }
         var lagging: [PartitionID] = []
         untold.subtract(seen)
@@ -245,7 +245,7 @@ package struct HostTurn: Sendable {
         routeAnswers(&output)
         reads.endTurn()
         if log.mustSync || (watch.wantsFloor && underWay.isEmpty) {
-            writeFloor(&log, &batch, wallMilliseconds: moment.wallMilliseconds)
+            writeFloor(&log, &batch, now: moment.wallTime)
         }
         if !batch.isEmpty || !log.rows.isEmpty {
             underWay.append(batch)
@@ -258,11 +258,11 @@ package struct HostTurn: Sendable {
     private mutating func writeFloor(
         _ log: inout LogBatch,
         _ batch: inout BatchUnderWay,
-        wallMilliseconds: UInt64
+        now: WallTime
     ) {
         // By what this start found there, others know how old its disks are.
         guard watch.nodes.isEmpty || tick >= settings.vouchTicks else { return }
-        let time = floorTime(wallMilliseconds, settled)
+        let time = floorTime(now, settled)
         guard let due = floor.due(time, isWanted: watch.wantsFloor) else { return }
         watch.wantsFloor = false
         ClockFloor.put(due, into: &log.rows)

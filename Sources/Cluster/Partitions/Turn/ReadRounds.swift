@@ -14,7 +14,7 @@ struct ReadRounds: Sendable {
         var reads: [UInt64]
         let sinceTick: UInt64
         /// Nobody may have heard the question, or the answer.
-        var asksAgainAt: UInt64
+        var retryTick: UInt64
     }
 
     private var rounds: [UInt64: Round] = [:]
@@ -46,7 +46,7 @@ struct ReadRounds: Sendable {
                 partition: partition,
                 reads: [read],
                 sinceTick: tick,
-                asksAgainAt: tick + pause
+                retryTick: tick + pause
             )
             questions.append(Question(partition: partition, number: number))
         }
@@ -77,7 +77,7 @@ struct ReadRounds: Sendable {
     }
 
     /// Nobody was there to be asked: again at `tick`.
-    mutating func postpone(_ number: UInt64, to tick: UInt64) { rounds[number]?.asksAgainAt = tick }
+    mutating func postpone(_ number: UInt64, to tick: UInt64) { rounds[number]?.retryTick = tick }
 
     /// Rounds that have taken `ticks`.
     func late(_ tick: UInt64, after ticks: UInt64) -> [UInt64] {
@@ -86,9 +86,9 @@ struct ReadRounds: Sendable {
 
     /// What is to be asked again now, and once more after a pause.
     mutating func repeated(_ tick: UInt64, againAfter pause: UInt64) -> [Question] {
-        let due = rounds.filter { tick >= $0.value.asksAgainAt }.keys.sorted()
+        let due = rounds.filter { tick >= $0.value.retryTick }.keys.sorted()
         return due.map { number in
-            rounds[number]!.asksAgainAt = tick + pause
+            rounds[number]!.retryTick = tick + pause
             return Question(partition: rounds[number]!.partition, number: number)
         }
     }

@@ -1,3 +1,5 @@
+package import MatrixModel
+
 /// An account, as far as it matters for who may do what.
 package struct RoleHolder: Sendable, Hashable {
     /// Why its role is of no use to it now.
@@ -8,14 +10,14 @@ package struct RoleHolder: Sendable, Hashable {
         case lapsed = "must log in through the identity provider again to renew the role"
     }
 
-    package let userID: String
+    package let userID: UserID
     package let role: Role
     package let row: RoleRow
     package let obstacle: Obstacle?
 
     /// - Parameter isFounder: the account was made with `--admin`.
     package init(
-        _ userID: String,
+        _ userID: UserID,
         _ row: RoleRow,
         isFounder: Bool = false,
         obstacle: Obstacle? = nil

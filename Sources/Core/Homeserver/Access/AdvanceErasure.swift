@@ -18,14 +18,20 @@ package struct AdvanceErasure: CommandPayload {
     package var step: Step
     package var id: String
     /// As it was shown to who acts.
-    package var subject: String
-    /// Empty for the local socket.
-    package var actor: String
-    /// By the node that was asked, in milliseconds since 1970. Of this clock and the leader's, the one counts by
-    /// which the wait is longer.
-    package var time: UInt64
+    package var subject: ByteString
+    /// Nil for the local socket.
+    package var actor: UserID?
+    /// The time on the node that received the request. The decision uses this time or the
+    /// leader's, whichever makes the wait longer.
+    package var time: WallTime
 
-    package init(_ step: Step, id: String, subject: String, by actor: String, at time: UInt64) {
+    package init(
+        _ step: Step,
+        id: String,
+        subject: ByteString,
+        by actor: UserID?,
+        at time: WallTime
+    ) {
         self.step = step
         self.id = id
         self.subject = subject
@@ -39,7 +45,7 @@ package struct AdvanceErasure: CommandPayload {
         writer.u8(step.rawValue)
         writer.string(id)
         writer.string(subject)
-        writer.string(actor)
+        writer.string(actor?.raw ?? "")
         writer.varint(time)
     }
 
@@ -49,11 +55,12 @@ package struct AdvanceErasure: CommandPayload {
         self.step = step
         id = try reader.string()
         subject = try reader.string()
-        actor = try reader.string()
-        time = try reader.varint()
+        let name: String = try reader.string()
+        actor = name.isEmpty ? nil : UserID(trusted: name)
+        time = try reader.wallTime()
     }
 
-    package var scopes: [String] { ["erasures"] }
+    package var scopes: [ByteString] { ["erasures"] }
     package var relieves: Bool { true }
     package static var isUrgent: Bool { true }
 
@@ -61,7 +68,7 @@ package struct AdvanceErasure: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        let now = min(time, context.wallMilliseconds)
+        let now = min(time, context.now)
         let all = try decider.rows.erasures()
         let waiting = all.filter { $0.row.expiresAt > now }
         func set(_ row: ErasureRow?) -> Decision {
@@ -75,6 +82,9 @@ package struct AdvanceErasure: CommandPayload {
         }
         switch (step, waiting.first { $0.id == id }?.row) {
         case (.ask, nil):
+            guard let actor else {
+                return .rejected(.invalidParam("The local admin socket needs no approval."))
+            }
             let own = waiting.filter { $0.row.asker == actor }
             if let same = own.first(where: { $0.row.subject == subject }) {
                 return .repeated(.text(same.id), after: .zero)
@@ -93,7 +103,7 @@ package struct AdvanceErasure: CommandPayload {
                 ErasureRow(
                     subject: subject,
                     asker: actor,
-                    askedAt: max(time, context.recordMilliseconds)
+                    askedAt: max(time, context.recordTime)
                 )
             )
         case (.ask, _?): return .rejected(.changedMeanwhile)
@@ -105,7 +115,7 @@ package struct AdvanceErasure: CommandPayload {
                 ? .rejected(.forbidden("The request was already approved and cannot be cancelled."))
                 : set(nil)
         case (.approve, var row?):
-            guard row.subject.sameBytes(as: subject) else {
+            guard row.subject == subject else {
                 return .rejected(
                     .forbidden(
                         """

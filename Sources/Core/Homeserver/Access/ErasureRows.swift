@@ -1,4 +1,5 @@
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -9,14 +10,13 @@ package struct ErasureRow: Row {
     package static let lifeMilliseconds = 7 * waitMilliseconds
 
     /// A user ID or a room ID.
-    package var subject: String
-    package var asker: String
-    /// Milliseconds since 1970.
-    package var askedAt: UInt64
+    package var subject: ByteString
+    package var asker: UserID
+    package var askedAt: WallTime
     /// It is being done, and cannot be taken back.
     package var isApproved = false
 
-    package init(subject: String, asker: String, askedAt: UInt64) {
+    package init(subject: ByteString, asker: UserID, askedAt: WallTime) {
         self.subject = subject
         self.asker = asker
         self.askedAt = askedAt
@@ -25,8 +25,8 @@ package struct ErasureRow: Row {
     package var action: AccessAction {
         subject.utf8.first == UInt8(ascii: "@") ? .eraseUsers : .eraseRooms
     }
-    package var dueAt: UInt64 { askedAt + Self.waitMilliseconds }
-    package var expiresAt: UInt64 { askedAt + Self.lifeMilliseconds }
+    package var dueAt: WallTime { askedAt.adding(milliseconds: Self.waitMilliseconds) }
+    package var expiresAt: WallTime { askedAt.adding(milliseconds: Self.lifeMilliseconds) }
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(subject)
@@ -38,7 +38,7 @@ package struct ErasureRow: Row {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         subject = try reader.string()
         asker = try reader.string()
-        askedAt = try reader.varint()
+        askedAt = try reader.wallTime()
         isApproved = try reader.bool()
     }
 }
@@ -51,7 +51,7 @@ extension StateKeys {
 extension StateReader {
     /// Expired ones may be among them.
     package func erasures() throws -> [(id: String, row: ErasureRow)] {
-        try named(keys.erasures).map { (id: $0.name, row: $0.row) }
+        try named(keys.erasures, as: ByteString.self).map { (id: $0.name.raw, row: $0.row) }
     }
 }
 

@@ -1,9 +1,12 @@
+package import MatrixModel
+package import Primitives
+
 /// In whose hands an account may be: its patrons', and theirs.
 package struct Patronage: Sendable {
     private let holder: RoleHolder
-    package private(set) var hands: Set<String> = []
+    package private(set) var hands: Set<UserID> = []
 
-    package init(of holder: RoleHolder, rows: (String) throws -> RoleRow) rethrows {
+    package init(of holder: RoleHolder, rows: (UserID) throws -> RoleRow) rethrows {
         self.holder = holder
         var open = holder.row.patrons
         while let next = open.popLast() {
@@ -12,7 +15,7 @@ package struct Patronage: Sendable {
     }
 
     /// Why two accounts may be one person's; nil where they count as two people.
-    package func doubt(about other: Patronage, now: UInt64) -> String? {
+    package func doubt(about other: Patronage, now: WallTime) -> String? {
         let (one, two) = (holder, other.holder)
         guard one.userID != two.userID else {
             return "the approver and the requester are the same account"
@@ -24,7 +27,7 @@ package struct Patronage: Sendable {
         // Who makes two accounts for it gains nothing over waiting.
         let latest = max(one.row.patronizedAt, two.row.patronizedAt)
         if let both = hands.intersection(other.hands).min(),
-            now < latest + ErasureRow.waitMilliseconds
+            now < latest.adding(milliseconds: ErasureRow.waitMilliseconds)
         {
             return
                 "both accounts were provisioned by \(both), one of them in the last 24 hours"

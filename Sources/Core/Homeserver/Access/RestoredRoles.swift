@@ -1,9 +1,12 @@
+import MatrixModel
+import Primitives
+
 /// What a restore does about roles: nobody may more than at its moment, nor than at any time since; and no erasure waits.
 package struct RestoredRoles: Sendable {
-    private var founders: Set<String> = []
-    private var rows: [String: RoleRow] = [:]
-    private var later: [String: [RoleRow]] = [:]
-    private var erasures: Set<String> = []
+    private var founders: Set<UserID> = []
+    private var rows: [UserID: RoleRow] = [:]
+    private var later: [UserID: [RoleRow]] = [:]
+    private var erasures: Set<ByteString> = []
 
     package init() {}
 
@@ -12,8 +15,8 @@ package struct RestoredRoles: Sendable {
         switch fact {
         case .accountCreated(let one) where one.isAdministrator: founders.insert(one.userID)
         case .roleSet(let one): rows[one.userID] = one.row
-        case .erasureSet(let one) where one.row == nil: erasures.remove(one.id)
-        case .erasureSet(let one): erasures.insert(one.id)
+        case .erasureSet(let one) where one.row == nil: erasures.remove(ByteString(one.id))
+        case .erasureSet(let one): erasures.insert(ByteString(one.id))
         default: break
         }
     }
@@ -26,10 +29,10 @@ package struct RestoredRoles: Sendable {
     /// For the end of the control plane's log.
     package var facts: [Fact] {
         later.keys.sorted().compactMap(fact)
-            + erasures.sorted().map { .erasureSet(ErasureSet(id: $0, row: nil)) }
+            + erasures.sorted().map { .erasureSet(ErasureSet(id: $0.raw, row: nil)) }
     }
 
-    private func fact(of user: String) -> Fact? {
+    private func fact(of user: UserID) -> Fact? {
         let then = rows[user] ?? RoleRow()
         var row = then
         for since in later[user] ?? [] {
@@ -41,7 +44,7 @@ package struct RestoredRoles: Sendable {
                 // Also where nothing is taken: a dismissal by hand holds against groups.
                 (row.role, row.provider, row.lapsesAt) = (role, since.provider, since.lapsesAt)
             } else if !role.includes(had) {
-                (row.role, row.provider, row.lapsesAt) = (.person, since.provider, 0)
+                (row.role, row.provider, row.lapsesAt) = (.person, since.provider, .zero)
             }
         }
         guard row != then else { return nil }

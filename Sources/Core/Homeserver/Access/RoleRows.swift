@@ -1,4 +1,5 @@
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -16,18 +17,18 @@ package struct RoleRow: Row {
     package var role: Role?
     /// Whose groups gave it; empty where somebody did by hand.
     package var provider = ""
-    /// When the provider has to say it again; 0 for never. Milliseconds since 1970, as the other times.
-    package var lapsesAt: UInt64 = 0
+    /// When the role expires unless the provider confirms it; `.zero` if it never expires.
+    package var lapsesAt: WallTime = .zero
     /// Who, from their desk, gave it a role or a way in, the latest last: it may be theirs.
-    package var patrons: [String] = []
+    package var patrons: [UserID] = []
     /// When one of them did last.
-    package var patronizedAt: UInt64 = 0
+    package var patronizedAt: WallTime = .zero
     /// An owner who is being locked or closed, in another partition: nobody relies on them until then.
-    package var leavesUntil: UInt64 = 0
+    package var leavesUntil: WallTime = .zero
 
     package init(role: Role? = nil) { self.role = role }
 
-    package mutating func add(patron: String, at time: UInt64) {
+    package mutating func add(patron: UserID, at time: WallTime) {
         patrons = Array((patrons.filter { $0 != patron } + [patron]).suffix(Self.patronsMax))
         patronizedAt = time
     }
@@ -49,28 +50,28 @@ package struct RoleRow: Row {
         tenure = try reader.varint()
         role = try reader.bool() ? try Role(from: &reader) : nil
         provider = try reader.string()
-        lapsesAt = try reader.varint()
+        lapsesAt = try reader.wallTime()
         patrons = try reader.strings(limit: Self.patronsMax)
-        patronizedAt = try reader.varint()
-        leavesUntil = try reader.varint()
+        patronizedAt = try reader.wallTime()
+        leavesUntil = try reader.wallTime()
     }
 }
 
 extension StateKeys {
-    func role(_ user: String) -> RowKey<RoleRow> { RowKey(key(.role).last(user)) }
+    func role(_ user: UserID) -> RowKey<RoleRow> { RowKey(key(.role).last(user)) }
     var roles: RowPrefix<RoleRow> { RowPrefix(key(.role)) }
 }
 
 extension StateReader {
-    package func roleRow(of user: String) throws -> RoleRow {
+    package func roleRow(of user: UserID) throws -> RoleRow {
         try self[keys.role(user)] ?? RoleRow()
     }
 
     /// By user ID.
-    package func rolesGiven() throws -> [String: Role] {
-        var found: [String: Role] = [:]
+    package func rolesGiven() throws -> [UserID: Role] {
+        var found: [UserID: Role] = [:]
         try rows(keys.roles) { key, row in
-            if let user = key.last() { found[user] = row.role }
+            if let user = key.last(as: UserID.self) { found[user] = row.role }
             return true
         }
         return found

@@ -1,15 +1,15 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Replaces what the control plane knows of an account, unless a row has changed that the decision rests on: its own,
 /// that of who asks, that of the owner who remains.
 package struct SetRole: CommandPayload {
     package struct Basis: Sendable, Hashable {
-        let userID: String
+        let userID: UserID
         let revision: UInt64
     }
 
-    package var userID: String
+    package var userID: UserID
     /// For the record: only the account's own partition knows a founder.
     package var before: Role
     /// With the revision that was read.
@@ -45,7 +45,7 @@ package struct SetRole: CommandPayload {
         }
     }
 
-    package var scopes: [String] { ["roles"] }
+    package var scopes: [ByteString] { ["roles"] }
     package var relieves: Bool { true }
     /// Closing an account is, and may need it.
     package static var isUrgent: Bool { true }
@@ -76,10 +76,10 @@ package struct RoleSet: FactPayload {
     package static var kind: UInt8 { 140 }
     /// A restore asks for each role that somebody had since.
     package static var retention: Retention { .kept }
-    package var userID: String
+    package var userID: UserID
     package var row: RoleRow
 
-    package init(userID: String, row: RoleRow) {
+    package init(userID: UserID, row: RoleRow) {
         self.userID = userID
         self.row = row
     }

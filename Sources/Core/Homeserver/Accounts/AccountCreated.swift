@@ -1,19 +1,20 @@
+package import MatrixModel
 package import Primitives
 
 /// An account began. Credentials are sealed under the user's key.
 package struct AccountCreated: FactPayload {
     package static var kind: UInt8 { 30 }
     package static var retention: Retention { .kept }
-    package var userID: String
+    package var userID: UserID
     package var keyID: UInt64
-    package var createdAt: UInt64
+    package var createdAt: WallTime
     package var isAdministrator: Bool
     package var sealedCredentials: [UInt8]
 
     package init(
-        userID: String,
+        userID: UserID,
         keyID: UInt64,
-        createdAt: UInt64,
+        createdAt: WallTime,
         isAdministrator: Bool,
         sealedCredentials: [UInt8]
     ) {
@@ -35,7 +36,7 @@ package struct AccountCreated: FactPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         keyID = try reader.varint()
-        createdAt = try reader.varint()
+        createdAt = try reader.wallTime()
         isAdministrator = try reader.bool()
         sealedCredentials = Array(try reader.blob())
     }

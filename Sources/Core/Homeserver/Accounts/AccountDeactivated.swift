@@ -1,13 +1,14 @@
+package import MatrixModel
 package import Primitives
 
 /// No more logins. `erased`: the user's key is being destroyed.
 package struct AccountDeactivated: FactPayload {
     package static var kind: UInt8 { 32 }
     package static var retention: Retention { .kept }
-    package var userID: String
+    package var userID: UserID
     package var erased: Bool
 
-    package init(userID: String, erased: Bool) {
+    package init(userID: UserID, erased: Bool) {
         self.userID = userID
         self.erased = erased
     }

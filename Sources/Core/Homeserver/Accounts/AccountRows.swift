@@ -1,12 +1,13 @@
 package import Encryption
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
 /// An account. `sealedCredentials` holds the password hash, sealed under the user's key.
 package struct AccountRow: Row {
     package var keyID: UInt64
-    package var createdAt: UInt64
+    package var createdAt: WallTime
     package var isAdministrator: Bool
     package var isDeactivated: Bool
     package var sealedCredentials: [UInt8]
@@ -19,7 +20,7 @@ package struct AccountRow: Row {
 
     package init(
         keyID: UInt64,
-        createdAt: UInt64,
+        createdAt: WallTime,
         isAdministrator: Bool,
         isDeactivated: Bool,
         sealedCredentials: [UInt8],
@@ -46,7 +47,7 @@ package struct AccountRow: Row {
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         keyID = try reader.varint()
-        createdAt = try reader.varint()
+        createdAt = try reader.wallTime()
         isAdministrator = try reader.bool()
         isDeactivated = try reader.bool()
         sealedCredentials = Array(try reader.blob())
@@ -88,25 +89,27 @@ package struct SealedRow: Row {
 }
 
 extension StateKeys {
-    package func account(_ user: String) -> RowKey<AccountRow> { RowKey(key(.account).last(user)) }
+    package func account(_ user: UserID) -> RowKey<AccountRow> { RowKey(key(.account).last(user)) }
     package var accounts: RowPrefix<AccountRow> { RowPrefix(key(.account)) }
-    package func profile(_ user: String) -> RowKey<SealedRow> { RowKey(key(.profile).last(user)) }
+    package func profile(_ user: UserID) -> RowKey<SealedRow> { RowKey(key(.profile).last(user)) }
 }
 
 extension ItemBinding {
-    package static func credentials(_ user: String) -> ItemBinding {
-        ItemBinding(user: user, kind: .credential, name: "")
+    package static func credentials(_ user: UserID) -> ItemBinding {
+        ItemBinding(user: user.raw, kind: .credential, name: "")
     }
-    package static func profile(_ user: String) -> ItemBinding {
-        ItemBinding(user: user, kind: .profile, name: "")
+    package static func profile(_ user: UserID) -> ItemBinding {
+        ItemBinding(user: user.raw, kind: .profile, name: "")
     }
 }
 
 extension StateReader {
-    package func account(_ user: String) throws -> AccountRow? { try self[keys.account(user)] }
-    package func profile(_ user: String) throws -> SealedRow? { try self[keys.profile(user)] }
+    package func account(_ user: UserID) throws -> AccountRow? { try self[keys.account(user)] }
+    package func profile(_ user: UserID) throws -> SealedRow? { try self[keys.profile(user)] }
 
-    package func accounts(_ body: (String, AccountRow) -> Bool) throws {
-        try rows(keys.accounts) { key, row in key.last().map { body($0, row) } ?? true }
+    package func accounts(_ body: (UserID, AccountRow) -> Bool) throws {
+        try rows(keys.accounts) { key, row in
+            key.last(as: UserID.self).map { body($0, row) } ?? true
+        }
     }
 }

@@ -1,4 +1,5 @@
 import Encryption
+package import MatrixModel
 package import Primitives
 
 /// Sets a password without revoking devices or app passwords.
@@ -6,14 +7,14 @@ package import Primitives
 /// Use this command only when the user opts out of revocation, or to rehash the current password.
 /// All other password changes use `RevokeCredentials`.
 package struct ChangePassword: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     /// An encoded Argon2id hash. The leader encrypts it.
     package var passwordHash: String
     /// Whether the password is unchanged and only its hash parameters are new. Otherwise the command
     /// increments `passwordVersion`, which ends browser sessions and pending confirmations.
     package var isRenewal: Bool
 
-    package init(userID: String, passwordHash: String, isRenewal: Bool = false) {
+    package init(userID: UserID, passwordHash: String, isRenewal: Bool = false) {
         self.userID = userID
         self.passwordHash = passwordHash
         self.isRenewal = isRenewal
@@ -35,7 +36,7 @@ package struct ChangePassword: CommandPayload {
         isRenewal = try reader.bool()
     }
 
-    package var scopes: [String] { [userID] }
+    package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(
         in decider: inout Decider,
@@ -53,7 +54,7 @@ extension Decider {
     /// account's `passwordVersion`.
     mutating func setPassword(
         _ hash: String,
-        of userID: String,
+        of userID: UserID,
         _ key: UserKey,
         isRenewal: Bool = false
     ) throws -> Fact {

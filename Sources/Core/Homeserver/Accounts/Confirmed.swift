@@ -1,14 +1,14 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// What somebody confirmed by their password. It happens only while that is their password: a new one ends
 /// all that was begun before it.
 package struct Confirmed: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     /// Of the password that was checked.
     package var passwordVersion: UInt64
     package var action: Command.Action
-    package init(userID: String, passwordVersion: UInt64, action: Command.Action) {
+    package init(userID: UserID, passwordVersion: UInt64, action: Command.Action) {
         self.userID = userID
         self.passwordVersion = passwordVersion
         self.action = action
@@ -32,7 +32,7 @@ package struct Confirmed: CommandPayload {
         action = try Command.Action(from: &reader)
     }
 
-    package var scopes: [String] { action.payload.scopes + [userID] }
+    package var scopes: [ByteString] { action.payload.scopes + [ByteString(userID)] }
     package var relieves: Bool { action.relieves }
     package var largestContent: Int { action.largestContent }
     package var bytesRecorded: Int { action.bytesRecorded }

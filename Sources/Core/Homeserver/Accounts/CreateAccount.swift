@@ -1,16 +1,16 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Registers a user.
 package struct CreateAccount: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     /// An encoded Argon2id hash; sealed by the leader.
     package var passwordHash: String
     package var isAdministrator: Bool
     /// Logged in at once, unless the client inhibits it.
     package var device: AddDevice?
-    package init(userID: String, passwordHash: String, isAdministrator: Bool, device: AddDevice?) {
+    package init(userID: UserID, passwordHash: String, isAdministrator: Bool, device: AddDevice?) {
         self.userID = userID
         self.passwordHash = passwordHash
         self.isAdministrator = isAdministrator
@@ -35,7 +35,7 @@ package struct CreateAccount: CommandPayload {
         device = try reader.bool() ? try AddDevice(from: &reader) : nil
     }
 
-    package var scopes: [String] { [userID] }
+    package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(
         in decider: inout Decider,

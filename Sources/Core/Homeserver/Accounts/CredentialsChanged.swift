@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 
 /// A new password hash, sealed.
@@ -5,12 +6,12 @@ package struct CredentialsChanged: FactPayload {
     package static var kind: UInt8 { 31 }
     package static var version: UInt8 { 2 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var sealedCredentials: [UInt8]
     /// The version of the password. Rehashing the same password does not change it.
     package var passwordVersion: UInt64
 
-    package init(userID: String, sealedCredentials: [UInt8], passwordVersion: UInt64) {
+    package init(userID: UserID, sealedCredentials: [UInt8], passwordVersion: UInt64) {
         self.userID = userID
         self.sealedCredentials = sealedCredentials
         self.passwordVersion = passwordVersion

@@ -1,13 +1,13 @@
 import Keyspace
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Ends an account: it logs in no more, and leaves its rooms by the outbox.
 package struct DeactivateAccount: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     /// The user's key is destroyed after this.
     package var erase: Bool
-    package init(userID: String, erase: Bool) {
+    package init(userID: UserID, erase: Bool) {
         self.userID = userID
         self.erase = erase
     }
@@ -24,8 +24,8 @@ package struct DeactivateAccount: CommandPayload {
         erase = try reader.bool()
     }
 
-    package var scopes: [String] {
-        [userID, MembershipRow.scope(of: userID), SetKeyBackup.scope(of: userID)]
+    package var scopes: [ByteString] {
+        [ByteString(userID), MembershipRow.scope(of: userID), SetKeyBackup.scope(of: userID)]
     }
     package var relieves: Bool { true }
     package static var isUrgent: Bool { true }

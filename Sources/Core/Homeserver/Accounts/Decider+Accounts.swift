@@ -25,7 +25,7 @@ extension Decider {
     ///   - passwordHash: without one, no password opens it.
     ///   - displayName: their user name, unless it is said.
     mutating func beginAccount(
-        _ userID: String,
+        _ userID: UserID,
         passwordHash: String = "",
         isAdministrator: Bool = false,
         displayName: String? = nil,
@@ -38,11 +38,11 @@ extension Decider {
         guard let keyID = try takeKeyID(), case .found(let key) = userKey(keyID) else {
             return .parked
         }
-        let name = displayName ?? String(UserID(trusted: userID).localpart)
+        let name = displayName ?? String(userID.localpart)
         let created = AccountCreated(
             userID: userID,
             keyID: keyID,
-            createdAt: context.wallMilliseconds,
+            createdAt: context.now,
             isAdministrator: isAdministrator,
             sealedCredentials: seal(Array(passwordHash.utf8), .credentials(userID), key)
         )
@@ -54,12 +54,12 @@ extension Decider {
         return .append(facts + (try more(&self, key)), .done)
     }
 
-    func passwordVersion(of userID: String) throws -> UInt64 {
+    func passwordVersion(of userID: UserID) throws -> UInt64 {
         try rows.account(userID)?.passwordVersion ?? 0
     }
 
     /// Voids what rests on the password as it was typed until now. The password stays.
-    func confirmationsEnded(of userID: String) throws -> [Fact] {
+    func confirmationsEnded(of userID: UserID) throws -> [Fact] {
         guard let account = try rows.account(userID), !account.isDeactivated else { return [] }
         let changed = CredentialsChanged(
             userID: userID,
@@ -71,7 +71,7 @@ extension Decider {
 
     /// Decides with the key of an account that may still do things; otherwise says why not.
     mutating func withKey(
-        _ userID: String,
+        _ userID: UserID,
         _ body: (inout Self, UserKey) throws -> Decision
     ) throws -> Decision {
         guard let account = try rows.account(userID) else {

@@ -5,16 +5,15 @@ import Projections
 /// user approved of.
 package struct ExpiringName: Sendable, Hashable {
     package var name: [UInt8]
-    /// Milliseconds since 1970.
-    package var expiresAt: UInt64
-    package init(_ name: [UInt8], until expiresAt: UInt64) {
+    package var expiresAt: WallTime
+    package init(_ name: [UInt8], until expiresAt: WallTime) {
         self.name = name
         self.expiresAt = expiresAt
     }
 
     init(from reader: inout ByteReader) throws(DecodeError) {
         name = Array(try reader.blob())
-        expiresAt = try reader.varint()
+        expiresAt = try reader.wallTime()
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -27,7 +26,7 @@ extension [ExpiringName] {
     package func contains(_ name: [UInt8]) -> Bool { contains { $0.name == name } }
 
     /// What still means something.
-    package func alive(at milliseconds: UInt64) -> Self { filter { $0.expiresAt > milliseconds } }
+    package func alive(at now: WallTime) -> Self { filter { $0.expiresAt > now } }
 }
 
 extension ByteWriter {

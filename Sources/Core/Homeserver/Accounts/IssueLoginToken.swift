@@ -1,12 +1,12 @@
+package import MatrixModel
 package import Primitives
 
 /// Makes a token that logs another device in once (`m.login.token`).
 package struct IssueLoginToken: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     package var tokenMAC: [UInt8]
-    /// Milliseconds since 1970.
-    package var expiresAt: UInt64
-    package init(userID: String, tokenMAC: [UInt8], expiresAt: UInt64) {
+    package var expiresAt: WallTime
+    package init(userID: UserID, tokenMAC: [UInt8], expiresAt: WallTime) {
         self.userID = userID
         self.tokenMAC = tokenMAC
         self.expiresAt = expiresAt
@@ -23,10 +23,10 @@ package struct IssueLoginToken: CommandPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         tokenMAC = Array(try reader.blob())
-        expiresAt = try reader.varint()
+        expiresAt = try reader.wallTime()
     }
 
-    package var scopes: [String] { SpendLoginToken.scopes + [userID] }
+    package var scopes: [ByteString] { SpendLoginToken.scopes + [ByteString(userID)] }
 
     package func decide(
         in decider: inout Decider,

@@ -1,4 +1,4 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Why somebody may do nothing for now. Their devices stay logged in, and keep their keys.
@@ -13,10 +13,10 @@ package struct AccountLocks: OptionSet, Sendable, Hashable {
 
 /// Locks an account for one reason, or takes that reason away: it is open once there is none.
 package struct LockAccount: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     package var reason: AccountLocks
     package var isLocked: Bool
-    package init(userID: String, for reason: AccountLocks, isLocked: Bool) {
+    package init(userID: UserID, for reason: AccountLocks, isLocked: Bool) {
         self.userID = userID
         self.reason = reason
         self.isLocked = isLocked
@@ -36,7 +36,7 @@ package struct LockAccount: CommandPayload {
         isLocked = try reader.bool()
     }
 
-    package var scopes: [String] { [userID] }
+    package var scopes: [ByteString] { [ByteString(userID)] }
     package var relieves: Bool { true }
 
     package func decide(
@@ -56,10 +56,10 @@ package struct LockAccount: CommandPayload {
 package struct AccountLocked: FactPayload {
     package static var kind: UInt8 { 69 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var locks: AccountLocks
 
-    package init(userID: String, locks: AccountLocks) {
+    package init(userID: UserID, locks: AccountLocks) {
         self.userID = userID
         self.locks = locks
     }

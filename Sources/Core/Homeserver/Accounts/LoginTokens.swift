@@ -1,4 +1,5 @@
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -7,13 +8,13 @@ package struct LoginTokenIssued: FactPayload {
     package static var kind: UInt8 { 41 }
     package static var version: UInt8 { 2 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var tokenMAC: [UInt8]
-    package var expiresAt: UInt64
+    package var expiresAt: WallTime
     /// Of the password that the user had then.
     package var passwordVersion: UInt64
 
-    package init(userID: String, tokenMAC: [UInt8], expiresAt: UInt64, passwordVersion: UInt64) {
+    package init(userID: UserID, tokenMAC: [UInt8], expiresAt: WallTime, passwordVersion: UInt64) {
         self.userID = userID
         self.tokenMAC = tokenMAC
         self.expiresAt = expiresAt
@@ -30,7 +31,7 @@ package struct LoginTokenIssued: FactPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         tokenMAC = Array(try reader.blob())
-        expiresAt = try reader.varint()
+        expiresAt = try reader.wallTime()
         passwordVersion = try reader.varint()
     }
 
@@ -53,10 +54,10 @@ package struct LoginTokenIssued: FactPayload {
 package struct LoginTokenSpent: FactPayload {
     package static var kind: UInt8 { 42 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var tokenMAC: [UInt8]
 
-    package init(userID: String, tokenMAC: [UInt8]) {
+    package init(userID: UserID, tokenMAC: [UInt8]) {
         self.userID = userID
         self.tokenMAC = tokenMAC
     }
@@ -82,10 +83,10 @@ package struct LoginTokenSpent: FactPayload {
 /// A login token (`m.login.token`): usable once before it expires, and while its user's password is the one
 /// that it was made with.
 package struct LoginTokenRow: Row {
-    package var userID: String
-    package var expiresAt: UInt64
+    package var userID: UserID
+    package var expiresAt: WallTime
     package var passwordVersion: UInt64
-    package init(userID: String, expiresAt: UInt64, passwordVersion: UInt64) {
+    package init(userID: UserID, expiresAt: WallTime, passwordVersion: UInt64) {
         self.userID = userID
         self.expiresAt = expiresAt
         self.passwordVersion = passwordVersion
@@ -98,7 +99,7 @@ package struct LoginTokenRow: Row {
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
-        expiresAt = try reader.varint()
+        expiresAt = try reader.wallTime()
         passwordVersion = try reader.varint()
     }
 }

@@ -1,13 +1,14 @@
+package import MatrixModel
 package import Primitives
 
 /// Display name and avatar, sealed.
 package struct ProfileSet: FactPayload {
     package static var kind: UInt8 { 36 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var sealed: [UInt8]
 
-    package init(userID: String, sealed: [UInt8]) {
+    package init(userID: UserID, sealed: [UInt8]) {
         self.userID = userID
         self.sealed = sealed
     }

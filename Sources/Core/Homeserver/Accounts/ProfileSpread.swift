@@ -1,5 +1,5 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 import MatrixRules
 package import Primitives
 
@@ -7,12 +7,12 @@ package import Primitives
 package struct ProfileSpread: PartitionMessage {
     package static var kind: UInt8 { 64 }
     package static var retention: Retention { .kept }
-    package var userID: String
-    package var roomID: String
+    package var userID: UserID
+    package var roomID: RoomID
     package var sealedProfile: [UInt8]
     package var userKeyID: UInt64
 
-    package init(userID: String, roomID: String, sealedProfile: [UInt8], userKeyID: UInt64) {
+    package init(userID: UserID, roomID: RoomID, sealedProfile: [UInt8], userKeyID: UInt64) {
         self.userID = userID
         self.roomID = roomID
         self.sealedProfile = sealedProfile
@@ -40,14 +40,14 @@ package struct ProfileSpread: PartitionMessage {
         // The room's leader turns it into an event before it is recorded.
     }
 
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     package func receive(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Reception {
         guard var head = try decider.head(roomID, members: [userID]),
-            head.membership(of: UserID(trusted: userID)) == .join
+            head.membership(of: userID) == .join
         else { return .replaced([]) }
         let key: UserKey
         switch decider.userKey(userKeyID) {

@@ -1,5 +1,5 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Revokes an account's credentials in one log entry. Every recovery action uses this command.
@@ -13,20 +13,20 @@ package import Primitives
 ///
 /// A new kind of credential must be revoked here or be bound to `passwordVersion`.
 package struct RevokeCredentials: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     /// An encoded Argon2id hash to set as the password. An empty string removes the password, and nil
     /// keeps it.
     package var passwordHash: String?
     /// The device that stays logged in.
-    package var keptDevice: String?
+    package var keptDevice: DeviceID?
     /// Whether to also remove second factors, recovery codes and the provider links that the user
     /// added. Only administrators may set this.
     package var resetsFactors: Bool
 
     package init(
-        userID: String,
+        userID: UserID,
         passwordHash: String? = nil,
-        keptDevice: String? = nil,
+        keptDevice: DeviceID? = nil,
         resetsFactors: Bool = false
     ) {
         self.userID = userID
@@ -51,7 +51,7 @@ package struct RevokeCredentials: CommandPayload {
         resetsFactors = try reader.bool()
     }
 
-    package var scopes: [String] {
+    package var scopes: [ByteString] {
         MembershipRow.scopes(ofDevicesOf: userID) + [
             SetPusher.scope(of: userID), IssueOpenIDToken.scope,
         ]
@@ -72,10 +72,11 @@ package struct RevokeCredentials: CommandPayload {
             facts.append(decider.store(factorsRemaining(of: factors), of: userID, key))
 
             let rows = decider.rows
-            let devices = try rows.devices(userID).map(\.deviceID).filter { !isKept($0) }
+            let devices = try rows.devices(userID).map(\.deviceID).filter { $0 != keptDevice }
             facts += try decider.remove(devices, of: userID)
             // A pusher that remained would become active again if its device ID were reused.
-            for (id, pusher) in try rows.allPushers(of: userID) where !isKept(pusher.deviceID) {
+            for (id, pusher) in try rows.allPushers(of: userID) where pusher.deviceID != keptDevice
+            {
                 facts.append(.pusherSet(PusherSet(userID: userID, id: id)))
             }
             if try !rows.openIDTokens(of: userID).isEmpty {
@@ -84,8 +85,6 @@ package struct RevokeCredentials: CommandPayload {
             return .append(facts, .done)
         }
     }
-
-    private func isKept(_ deviceID: String) -> Bool { keptDevice?.sameBytes(as: deviceID) == true }
 
     private func factorsRemaining(of factors: Factors) -> Factors {
         // A reset starts from an empty value, so it also removes factor types that are added later.

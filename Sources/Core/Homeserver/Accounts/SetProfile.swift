@@ -1,11 +1,11 @@
 import Encryption
 import Keyspace
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// A new profile. Name and avatar reach every joined room by the outbox.
 package struct SetProfile: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     /// A JSON object.
     package var profile: [UInt8]
     /// Name or avatar are others than before: rooms show them.
@@ -15,7 +15,7 @@ package struct SetProfile: CommandPayload {
     package var replacing: LogIndex?
 
     package init(
-        userID: String,
+        userID: UserID,
         _ profile: Profile,
         isSeen: Bool = true,
         replacing: LogIndex? = nil
@@ -27,7 +27,7 @@ package struct SetProfile: CommandPayload {
     }
 
     package init(
-        userID: String,
+        userID: UserID,
         displayName: String?,
         avatarURL: String?,
         replacing: LogIndex? = nil
@@ -56,7 +56,7 @@ package struct SetProfile: CommandPayload {
         replacing = try reader.basis()
     }
 
-    package var scopes: [String] { [userID, MembershipRow.scope(of: userID)] }
+    package var scopes: [ByteString] { [ByteString(userID), MembershipRow.scope(of: userID)] }
 
     package func decide(
         in decider: inout Decider,

@@ -3,7 +3,7 @@ package import Primitives
 
 /// Logs a device in by a login token, which is used up by that. Answered with the user it stands for.
 package struct SpendLoginToken: CommandPayload {
-    static let scopes = ["login tokens"]
+    static let scopes: [ByteString] = ["login tokens"]
 
     package var tokenMAC: [UInt8]
     /// The device to log in, which must belong to the token's user. Nil only spends the token.
@@ -27,14 +27,14 @@ package struct SpendLoginToken: CommandPayload {
         device = try reader.bool() ? try AddDevice(from: &reader) : nil
     }
 
-    package var scopes: [String] { Self.scopes + (device?.scopes ?? []) }
+    package var scopes: [ByteString] { Self.scopes + (device?.scopes ?? []) }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         guard let token = try decider.rows.loginToken(tokenMAC),
-            token.expiresAt > context.wallMilliseconds,
+            token.expiresAt > context.now,
             try decider.passwordVersion(of: token.userID) == token.passwordVersion,
             device == nil || device?.userID == token.userID
         else {
@@ -45,9 +45,9 @@ package struct SpendLoginToken: CommandPayload {
         let spent = Fact.loginTokenSpent(
             LoginTokenSpent(userID: token.userID, tokenMAC: tokenMAC)
         )
-        guard let device else { return .append([spent], .text(token.userID)) }
+        guard let device else { return .append([spent], .text(token.userID.raw)) }
         let decision = try device.decide(in: &decider, context)
         guard case .append(let added, _) = decision else { return decision }
-        return .append([spent] + added, .text(token.userID))
+        return .append([spent] + added, .text(token.userID.raw))
     }
 }

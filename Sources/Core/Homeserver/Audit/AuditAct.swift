@@ -15,15 +15,15 @@ package struct AuditAct: Hashable, Sendable {
     package var action: String
     package var outcome: Outcome
     /// A user ID, or `unix:NAME`. Nil for the server itself, and for strangers.
-    package var actor: String?
+    package var actor: ByteString?
     /// In which the actor did it. With one it is a privileged act: who did it is known for longer, and also once they
     /// are erased.
     package var role: String?
-    package var approver: String?
+    package var approver: ByteString?
     package var address: String?
-    package var device: String?
+    package var device: ByteString?
     /// Whom or what it was about.
-    package var subject: String?
+    package var subject: ByteString?
     /// Readable for ever: nothing personal.
     package var details: [AuditDetail]
     /// Sealed with the subject.
@@ -32,22 +32,22 @@ package struct AuditAct: Hashable, Sendable {
     package init(
         _ action: String,
         _ outcome: Outcome = .done,
-        actor: String? = nil,
+        actor: (any ByteStringRepresentable)? = nil,
         role: String? = nil,
-        approver: String? = nil,
+        approver: (any ByteStringRepresentable)? = nil,
         address: String? = nil,
-        device: String? = nil,
-        subject: String? = nil,
+        device: (any ByteStringRepresentable)? = nil,
+        subject: (any ByteStringRepresentable)? = nil,
         details: [AuditDetail] = []
     ) {
         self.action = action
         self.outcome = outcome
-        self.actor = actor
+        self.actor = actor.map { ByteString($0) }
         self.role = role
-        self.approver = approver
+        self.approver = approver.map { ByteString($0) }
         self.address = address
-        self.device = device
-        self.subject = subject
+        self.device = device.map { ByteString($0) }
+        self.subject = subject.map { ByteString($0) }
         self.details = details
     }
 
@@ -94,7 +94,7 @@ extension AuditAct {
     package func encode(into writer: inout ByteWriter) {
         writer.string(action)
         writer.string(outcome.rawValue)
-        for text in [actor, role, approver, address, device, subject] {
+        for text in [actor?.raw, role, approver?.raw, address, device?.raw, subject?.raw] {
             writer.optional(text)
         }
         for details in [details, personal] {
@@ -114,12 +114,12 @@ extension AuditAct {
         self.init(
             action,
             outcome,
-            actor: try reader.optionalString(),
+            actor: try reader.optionalString() as ByteString?,
             role: try reader.optionalString(),
-            approver: try reader.optionalString(),
+            approver: try reader.optionalString() as ByteString?,
             address: try reader.optionalString(),
-            device: try reader.optionalString(),
-            subject: try reader.optionalString(),
+            device: try reader.optionalString() as ByteString?,
+            subject: try reader.optionalString() as ByteString?,
             details: try reader.details()
         )
         personal = try reader.details()

@@ -39,7 +39,7 @@ package struct SetAuditMemo: CommandPayload {
 
     package static var kind: UInt8 { 124 }
     package static var isRemembered: Bool { false }
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     package func encode(into writer: inout ByteWriter) { memo.encode(into: &writer) }
     package init(from reader: inout ByteReader) throws(DecodeError) {

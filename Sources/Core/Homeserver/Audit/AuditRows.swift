@@ -59,7 +59,7 @@ package struct AuditLineAdded: PartitionMessage {
         leaf = Array(try reader.blob())
     }
 
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     package func receive(
         in decider: inout Decider,

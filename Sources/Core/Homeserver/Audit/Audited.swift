@@ -26,7 +26,7 @@ package struct Audited: CommandPayload {
         action = try Command.Action(from: &reader)
     }
 
-    package var scopes: [String] { action.payload.scopes }
+    package var scopes: [ByteString] { action.payload.scopes }
     package var largestContent: Int { action.largestContent }
 
     /// `Decider` takes the command out, which is remembered, urgent and relieving as it is without a line.
@@ -46,7 +46,7 @@ package struct NoteActs: CommandPayload {
     package static var kind: UInt8 { 121 }
     /// The disk's reserve is for these: whoever makes room has to say so first.
     package static var isUrgent: Bool { true }
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(drafts.count)
@@ -67,7 +67,7 @@ package struct NoteActs: CommandPayload {
         let canWait = drafts.allSatisfy { $0.act.outcome == .refused || $0.act.action == "login" }
         if decider.space == .critical, canWait { return .rejected(.storageFull) }
         guard drafts.allSatisfy({ decider.canSeal($0) }) else { return .parked }
-        let lines = drafts.map { AuditLineAdded(decider.line($0, at: context.wallMilliseconds)) }
+        let lines = drafts.map { AuditLineAdded(decider.line($0, at: context.now)) }
         return .append(lines.map { .auditLineAdded($0) }, .done)
     }
 }

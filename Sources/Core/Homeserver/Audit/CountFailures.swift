@@ -7,12 +7,12 @@ package import Projections
 /// account, network and minute once all have had time to tell. Without any, it only does the latter.
 package struct CountFailures: CommandPayload {
     package struct Tally: Hashable, Sendable {
-        /// When their minute began, in milliseconds since 1970.
-        package var time: UInt64
+        /// The start of the minute in which the logins failed.
+        package var time: WallTime
         package var count: UInt64
         package var draft: LineDraft
 
-        package init(time: UInt64, count: UInt64, draft: LineDraft) {
+        package init(time: WallTime, count: UInt64, draft: LineDraft) {
             self.time = time
             self.count = count
             self.draft = draft
@@ -28,7 +28,7 @@ package struct CountFailures: CommandPayload {
     package init(_ tallies: [Tally]) { self.tallies = tallies }
 
     package static var kind: UInt8 { 125 }
-    package var scopes: [String] { [Self.memo] }
+    package var scopes: [ByteString] { [ByteString(Self.memo)] }
 
     package func encode(into writer: inout ByteWriter) {
         writer.varint(tallies.count)
@@ -42,7 +42,7 @@ package struct CountFailures: CommandPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         tallies = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
             Tally(
-                time: try reader.varint(),
+                time: try reader.wallTime(),
                 count: try reader.varint(),
                 draft: try LineDraft(from: &reader)
             )
@@ -61,9 +61,9 @@ package struct CountFailures: CommandPayload {
                 return .parked
             }
             let act = tally.draft.act
-            let whose = "\(tally.time) \(act.subject ?? "") \(act.address ?? "")"
+            let whose = "\(tally.time.milliseconds) \(act.subject ?? "") \(act.address ?? "")"
             let mac = Cipher.hmacSHA256(key: key, [2] + whose.utf8)
-            let name = "\(tally.time)/\(hexadecimal(mac.prefix(12)))"
+            let name: ByteString = "\(tally.time.milliseconds)/\(hexadecimal(mac.prefix(12)))"
             let known = waiting[name]?.details.first.flatMap { UInt64($0.value) } ?? 0
             var line = waiting[name] ?? decider.line(tally.draft, at: tally.time)
             line.details = [AuditDetail("count", String(known &+ tally.count))]
@@ -71,11 +71,11 @@ package struct CountFailures: CommandPayload {
         }
         var facts: [Fact] = []
         for (name, line) in waiting.sorted(by: { $0.key < $1.key }) {
-            if line.time &+ Self.minute &+ Self.patience <= context.wallMilliseconds {
+            if line.time.adding(milliseconds: Self.minute + Self.patience) <= context.now {
                 facts.append(.auditLineAdded(AuditLineAdded(line)))
-                facts.append(.auditMemoSet(AuditMemoSet(Self.memo + name, [])))
+                facts.append(.auditMemoSet(AuditMemoSet(Self.memo + name.raw, [])))
             } else if line != before[name] {
-                facts.append(.auditMemoSet(AuditMemoSet(Self.memo + name, line.encoded)))
+                facts.append(.auditMemoSet(AuditMemoSet(Self.memo + name.raw, line.encoded)))
             }
         }
         return facts.isEmpty ? .repeated(.done, after: .zero) : .append(facts, .done)
@@ -83,8 +83,8 @@ package struct CountFailures: CommandPayload {
 }
 
 extension StateReader {
-    fileprivate func waitingFailures() throws -> [String: AuditLine] {
-        try named(keys.auditMemos(CountFailures.memo)).reduce(into: [:]) {
+    fileprivate func waitingFailures() throws -> [ByteString: AuditLine] {
+        try named(keys.auditMemos(CountFailures.memo), as: ByteString.self).reduce(into: [:]) {
             $0[$1.name] = AuditLine($1.row.bytes)
         }
     }

@@ -1,4 +1,5 @@
 import AuditLog
+import MatrixModel
 import Primitives
 
 extension Decider {
@@ -19,24 +20,26 @@ extension Decider {
         var draft = draft
         draft.act.details += try payload.auditDetails(in: self)
         for case .accountCreated(let new) in facts {
-            if draft.act.actor == new.userID { draft.actorKey = new.keyID }
-            if draft.act.subject == new.userID { draft.subjectKey = new.keyID }
+            if draft.act.actor == ByteString(new.userID) { draft.actorKey = new.keyID }
+            if draft.act.subject == ByteString(new.userID) { draft.subjectKey = new.keyID }
         }
         // Those that went, whichever were named.
         for case .devicesRemoved(let gone) in facts where draft.act.action == "logout" {
-            draft.act.device = Set(gone.deviceIDs).sorted().joined(separator: " ")
+            draft.act.device = ByteString(
+                Set(gone.deviceIDs).sorted().map(\.raw).joined(separator: " ")
+            )
         }
-        return AuditLineAdded(line(draft, at: context.wallMilliseconds)).queued(for: .audit)
+        return AuditLineAdded(line(draft, at: context.now)).queued(for: .audit)
     }
 
-    mutating func line(_ draft: LineDraft, at time: UInt64) -> AuditLine {
+    mutating func line(_ draft: LineDraft, at time: WallTime) -> AuditLine {
         func said(_ texts: KeyValuePairs<String, String?>) -> [AuditDetail] {
             texts.compactMap { name, text in text.map { AuditDetail(name, $0) } }
         }
         let (act, month) = (draft.act, draft.month)
-        let who = said(["actor": act.actor, "approver": act.approver])
-        let whence = said(["address": act.address, "device": act.device])
-        let whom = said(["subject": act.subject]) + act.personal
+        let who = said(["actor": act.actor?.raw, "approver": act.approver?.raw])
+        let whence = said(["address": act.address, "device": act.device?.raw])
+        let whom = said(["subject": act.subject?.raw]) + act.personal
         // Who mistyped a password may well be the account's owner.
         let source = act.actor == nil ? draft.subjectKey : draft.actorKey
         let parts = [

@@ -21,13 +21,13 @@ package struct MonthKeys: Row, Hashable {
         self.details = details
     }
 
-    package static func month(at milliseconds: UInt64) -> UInt64 { milliseconds / length }
+    package static func month(at time: WallTime) -> UInt64 { time.milliseconds / length }
 
     /// Those that are to be gone: `details` when its first line is old enough, `names` when its last one is.
-    package func expired(at now: UInt64, namesDays: UInt64) -> [UInt64] {
+    package func expired(at now: WallTime, namesDays: UInt64) -> [UInt64] {
         let begin = month * Self.length
-        return (now >= begin + Self.detailsDays * Self.day ? [details] : [])
-            + (now >= begin + Self.length + namesDays * Self.day ? [names] : [])
+        return (now.milliseconds >= begin + Self.detailsDays * Self.day ? [details] : [])
+            + (now.milliseconds >= begin + Self.length + namesDays * Self.day ? [names] : [])
     }
 
     /// Whether lines can be sealed with them, now or once they have come.
@@ -78,7 +78,7 @@ package struct BeginMonth: CommandPayload {
 
     package static var kind: UInt8 { 123 }
     package static var isRemembered: Bool { false }
-    package var scopes: [String] { ["months"] }
+    package var scopes: [ByteString] { ["months"] }
 
     package func encode(into writer: inout ByteWriter) { writer.varint(month) }
     package init(from reader: inout ByteReader) throws(DecodeError) { month = try reader.varint() }

@@ -11,7 +11,7 @@ package struct SignCheckpoint: CommandPayload {
 
     package static var kind: UInt8 { 122 }
     package static var isRemembered: Bool { false }
-    package var scopes: [String] { ["checkpoint"] }
+    package var scopes: [ByteString] { ["checkpoint"] }
 
     package func encode(into writer: inout ByteWriter) { writer.varint(seed) }
     package init(from reader: inout ByteReader) throws(DecodeError) { seed = try reader.varint() }

@@ -4,11 +4,10 @@ package import Projections
 
 /// What came of a drill: a backup was restored for practice.
 package struct BackupDrill: Hashable, Sendable {
-    /// Milliseconds since 1970.
-    package var beganAt: UInt64
+    package var beganAt: WallTime
     package var milliseconds: UInt64
-    /// What was restored ends there: milliseconds since 1970.
-    package var moment: UInt64
+    /// The point in time at which the restored data ends.
+    package var moment: WallTime
     package var records: UInt64
     /// Rows that were folded from the records and are what the server serves.
     package var rows: UInt64
@@ -24,9 +23,9 @@ package struct BackupDrill: Hashable, Sendable {
     package static let troubleBytesMax = 1_024
 
     package init(
-        beganAt: UInt64,
+        beganAt: WallTime,
         milliseconds: UInt64 = 0,
-        moment: UInt64 = 0,
+        moment: WallTime = .zero,
         records: UInt64 = 0,
         rows: UInt64 = 0,
         messages: UInt64 = 0,
@@ -60,9 +59,9 @@ package struct BackupDrill: Hashable, Sendable {
     }
 
     init(from reader: inout ByteReader) throws(DecodeError) {
-        beganAt = try reader.varint()
+        beganAt = try reader.wallTime()
         milliseconds = try reader.varint()
-        moment = try reader.varint()
+        moment = try reader.wallTime()
         records = try reader.varint()
         rows = try reader.varint()
         messages = try reader.varint()

@@ -10,10 +10,9 @@ package struct BackupPlan: Hashable, Sendable {
     package var id: [UInt8]
     /// How it is reached, sealed for the servers: there are passwords in it. Empty for a folder.
     package var access: [UInt8]
-    /// Milliseconds since 1970.
-    package var startedAt: UInt64
+    package var startedAt: WallTime
 
-    package init(recipient: [UInt8], id: [UInt8], access: [UInt8] = [], startedAt: UInt64) {
+    package init(recipient: [UInt8], id: [UInt8], access: [UInt8] = [], startedAt: WallTime) {
         self.access = access
         self.recipient = recipient
         self.id = id
@@ -31,7 +30,7 @@ package struct BackupPlan: Hashable, Sendable {
         recipient = Array(try reader.blob())
         id = Array(try reader.blob())
         access = Array(try reader.blob())
-        startedAt = try reader.varint()
+        startedAt = try reader.wallTime()
     }
 }
 

@@ -12,10 +12,9 @@ package struct ClusterRestored: FactPayload {
     package var incarnation: UInt64
     /// Drawn for it: two servers may go on from the same backup, and both begin the same incarnation.
     package var history: UInt64
-    /// Milliseconds since 1970.
-    package var at: UInt64
-    /// Up to when everything was there: milliseconds since 1970.
-    package var moment: UInt64
+    package var at: WallTime
+    /// The point in time up to which the restored data is complete.
+    package var moment: WallTime
     /// The last record of each partition that was taken over, in order.
     package var ends: [PartitionEnd]
 
@@ -31,8 +30,8 @@ package struct ClusterRestored: FactPayload {
     package init(
         incarnation: UInt64,
         history: UInt64,
-        at: UInt64,
-        moment: UInt64,
+        at: WallTime,
+        moment: WallTime,
         ends: [PartitionEnd]
     ) {
         self.incarnation = incarnation
@@ -57,8 +56,8 @@ package struct ClusterRestored: FactPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         incarnation = try reader.varint()
         history = try reader.u64()
-        at = try reader.varint()
-        moment = try reader.varint()
+        at = try reader.wallTime()
+        moment = try reader.wallTime()
         ends = []
         for _ in 0..<(try reader.count(limit: reader.remaining)) {
             let partition = PartitionID(try reader.u16())

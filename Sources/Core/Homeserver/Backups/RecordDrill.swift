@@ -16,7 +16,7 @@ package struct RecordDrill: CommandPayload {
         fact = try BackupDrilled(from: &reader)
     }
 
-    package var scopes: [String] { ["backups"] }
+    package var scopes: [ByteString] { ["backups"] }
 
     package func decide(
         in decider: inout Decider,

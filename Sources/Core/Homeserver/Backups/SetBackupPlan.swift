@@ -28,7 +28,7 @@ package struct SetBackupPlan: CommandPayload {
         self.init(target: fact.target, plan: fact.plan)
     }
 
-    package var scopes: [String] { ["backups"] }
+    package var scopes: [ByteString] { ["backups"] }
     package var relieves: Bool { plan == nil }
 
     package func decide(

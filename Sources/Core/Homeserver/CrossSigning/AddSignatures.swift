@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -6,9 +7,9 @@ package struct AddSignatures: CommandPayload {
     /// Of one command; somebody signs a few devices, or a person, at a time.
     package static let countMax = 500
 
-    package var userID: String
+    package var userID: UserID
     package var signatures: [KeySignature]
-    package init(userID: String, signatures: [KeySignature]) {
+    package init(userID: UserID, signatures: [KeySignature]) {
         self.userID = userID
         self.signatures = signatures
     }
@@ -28,7 +29,7 @@ package struct AddSignatures: CommandPayload {
     package var bytesRecorded: Int { Command.bytesAround + 256 * signatures.count }
 
     /// The keys that made them must not give way meanwhile.
-    package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }
+    package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
 
     package func decide(
         in decider: inout Decider,
@@ -55,9 +56,9 @@ package struct AddSignatures: CommandPayload {
     }
 
     private struct Signers {
-        var master: String?
-        var ofDevices: String?
-        var ofPeople: String?
+        var master: ByteString?
+        var ofDevices: ByteString?
+        var ofPeople: ByteString?
     }
 
     /// Since the gateway looked, keys may have been replaced, and devices logged out: what was signed by them,
@@ -67,14 +68,15 @@ package struct AddSignatures: CommandPayload {
         by signers: Signers,
         _ rows: StateReader
     ) throws -> Bool {
-        func isKnown(_ device: String) throws -> Bool {
+        func isKnown(_ device: DeviceID) throws -> Bool {
             try rows.deviceKeys(userID, device)?.published.isEmpty == false
         }
         guard signature.target == userID else { return signature.keyID == signers.ofPeople }
         if signature.targetID == signers.master {
             return try KeySignature.device(of: signature.keyID).map(isKnown) ?? false
         }
-        return try signature.keyID == signers.ofDevices && isKnown(signature.targetID)
+        return try signature.keyID == signers.ofDevices
+            && isKnown(DeviceID(trusted: signature.targetID.raw))
     }
 }
 
@@ -82,10 +84,10 @@ package struct AddSignatures: CommandPayload {
 package struct SignaturesAdded: FactPayload {
     package static var kind: UInt8 { 49 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var signatures: [KeySignature]
 
-    package init(userID: String, signatures: [KeySignature]) {
+    package init(userID: UserID, signatures: [KeySignature]) {
         self.userID = userID
         self.signatures = signatures
     }

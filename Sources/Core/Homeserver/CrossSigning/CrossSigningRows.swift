@@ -1,5 +1,5 @@
 import Keyspace
-import MatrixModel
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -54,13 +54,15 @@ package struct CrossSigningKeys: Row, Hashable {
     }
 
     /// The one key of such an object, in base64: the ID that it goes by.
-    package static func id(of published: [UInt8]) -> String? {
+    package static func id(of published: [UInt8]) -> ByteString? {
         let keys = try? JSONDocument(parsing: published).root["keys"]
-        return keys?.members.first { $0.key.hasPrefix("ed25519:") }?.value.string
+        return keys?.members.first { $0.key.hasPrefix("ed25519:") }?.value.string.map {
+            ByteString($0)
+        }
     }
 
     /// What the keys go by, those that there are.
-    package var ids: [String] { all.compactMap(Self.id) }
+    package var ids: [ByteString] { all.compactMap(Self.id) }
 }
 
 /// What identifies a signed object of keys: its `keys`, in canonical form.
@@ -70,13 +72,13 @@ func publicKeys(of published: [UInt8]) -> [UInt8]? {
 
 /// A signature that a user made: of a device or a master key of their own, or of somebody else's master key.
 package struct KeySignature: Hashable, Sendable {
-    package var target: String
+    package var target: UserID
     /// The device's ID, or the master key in base64.
-    package var targetID: String
-    package var keyID: String
+    package var targetID: ByteString
+    package var keyID: ByteString
     /// In base64.
     package var signature: String
-    package init(target: String, targetID: String, keyID: String, signature: String) {
+    package init(target: UserID, targetID: ByteString, keyID: ByteString, signature: String) {
         self.target = target
         self.targetID = targetID
         self.keyID = keyID
@@ -84,10 +86,11 @@ package struct KeySignature: Hashable, Sendable {
     }
 
     /// What signatures call a key: of a device by its ID, of cross-signing by itself.
-    package static func name(_ id: String) -> String { "ed25519:" + id }
+    package static func name(_ id: ByteString) -> ByteString { "ed25519:\(id)" }
     /// The device that such a key would be of.
-    package static func device(of keyID: String) -> String? {
-        keyID.hasPrefix("ed25519:") ? String(keyID.dropFirst("ed25519:".count)) : nil
+    package static func device(of keyID: ByteString) -> DeviceID? {
+        guard keyID.raw.hasPrefix("ed25519:") else { return nil }
+        return DeviceID(trusted: String(keyID.raw.dropFirst("ed25519:".count)))
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -105,44 +108,44 @@ package struct KeySignature: Hashable, Sendable {
 }
 
 extension StateKeys {
-    func crossSigning(_ user: String) -> RowKey<CrossSigningKeys> {
+    func crossSigning(_ user: UserID) -> RowKey<CrossSigningKeys> {
         RowKey(key(.crossSigning).last(user))
     }
     /// At whoever signed: what they say of others is shown to them alone.
-    func signature(_ signer: String, _ signature: KeySignature) -> RowKey<BareRow> {
+    func signature(_ signer: UserID, _ signature: KeySignature) -> RowKey<BareRow> {
         RowKey(
             key(.keySignature).text(signer).text(signature.target).text(signature.targetID)
                 .last(signature.keyID)
         )
     }
-    func signatures(_ signer: String, of target: String) -> RowPrefix<BareRow> {
+    func signatures(_ signer: UserID, of target: UserID) -> RowPrefix<BareRow> {
         RowPrefix(key(.keySignature).text(signer).text(target))
     }
     func signatures(
-        _ signer: String,
-        of target: String,
-        _ targetID: String
+        _ signer: UserID,
+        of target: UserID,
+        _ targetID: ByteString
     ) -> RowPrefix<BareRow> {
         RowPrefix(key(.keySignature).text(signer).text(target).text(targetID))
     }
-    func signatures(_ signer: String) -> RowPrefix<BareRow> {
+    func signatures(_ signer: UserID) -> RowPrefix<BareRow> {
         RowPrefix(key(.keySignature).text(signer))
     }
 }
 
 extension StateReader {
-    package func crossSigningKeys(of user: String) throws -> CrossSigningKeys? {
+    package func crossSigningKeys(of user: UserID) throws -> CrossSigningKeys? {
         try self[keys.crossSigning(user)]
     }
 
-    func isCrossSigningKey(_ id: String, of user: String) throws -> Bool {
-        try crossSigningKeys(of: user)?.ids.contains(id) == true
+    func isCrossSigningKey(_ id: DeviceID, of user: UserID) throws -> Bool {
+        try crossSigningKeys(of: user)?.ids.contains(ByteString(id)) == true
     }
 
-    package func signatures(by signer: String, of target: String) throws -> [KeySignature] {
+    package func signatures(by signer: UserID, of target: UserID) throws -> [KeySignature] {
         var found: [KeySignature] = []
         try rows(keys.signatures(signer, of: target)) { key, row in
-            if let id = key.text(), let keyID = key.last() {
+            if let id = key.text(as: ByteString.self), let keyID = key.last(as: ByteString.self) {
                 found.append(
                     KeySignature(
                         target: target,

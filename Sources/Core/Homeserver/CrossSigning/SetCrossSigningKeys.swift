@@ -1,14 +1,14 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 import Projections
 
 /// Uploads cross-signing keys. Empty ones stay as they are.
 package struct SetCrossSigningKeys: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     package var keys: CrossSigningKeys
     /// Keys that are there may give way: the user proved who they are.
     package var mayReplace: Bool
-    package init(userID: String, keys: CrossSigningKeys, mayReplace: Bool) {
+    package init(userID: UserID, keys: CrossSigningKeys, mayReplace: Bool) {
         self.userID = userID
         self.keys = keys
         self.mayReplace = mayReplace
@@ -33,7 +33,7 @@ package struct SetCrossSigningKeys: CommandPayload {
             + Command.bytesAround
     }
 
-    package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }
+    package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
 
     package func decide(
         in decider: inout Decider,
@@ -53,7 +53,11 @@ package struct SetCrossSigningKeys: CommandPayload {
             return .rejected(.missingParam("master_key"))
         }
         // Signatures name either by the same words: one could be taken for the other.
-        guard try keys.ids.allSatisfy({ try decider.rows.device(userID, $0) == nil }) else {
+        guard
+            try keys.ids.allSatisfy({
+                try decider.rows.device(userID, DeviceID(trusted: $0.raw)) == nil
+            })
+        else {
             return .rejected(
                 .forbidden("The ID of this cross-signing key is already in use as a device ID")
             )
@@ -71,12 +75,12 @@ package struct SetCrossSigningKeys: CommandPayload {
 package struct CrossSigningSet: FactPayload {
     package static var kind: UInt8 { 48 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var keys: CrossSigningKeys
     /// They took the place of others, whose signatures say nothing any more.
     package var isOther: Bool
 
-    package init(userID: String, keys: CrossSigningKeys, isOther: Bool) {
+    package init(userID: UserID, keys: CrossSigningKeys, isOther: Bool) {
         self.userID = userID
         self.keys = keys
         self.isOther = isOther

@@ -1,11 +1,11 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Keeps a device that nobody holds, with its keys, in the place of the one before.
 package struct SetDehydratedDevice: CommandPayload {
-    package var userID: String
-    package var deviceID: String
+    package var userID: UserID
+    package var deviceID: DeviceID
     package var name: String
     /// A JSON object that means something to clients.
     package var data: [UInt8]
@@ -15,8 +15,8 @@ package struct SetDehydratedDevice: CommandPayload {
     package var fallbacks: [NamedKey]
 
     package init(
-        userID: String,
-        deviceID: String,
+        userID: UserID,
+        deviceID: DeviceID,
         name: String,
         data: [UInt8],
         published: [UInt8],
@@ -60,7 +60,7 @@ package struct SetDehydratedDevice: CommandPayload {
         }
     }
 
-    package var scopes: [String] {
+    package var scopes: [ByteString] {
         MembershipRow.scopes(ofDevicesOf: userID) + [ClaimKeys.scope(of: userID)]
     }
 
@@ -70,8 +70,9 @@ package struct SetDehydratedDevice: CommandPayload {
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
             let before = try decider.rows.dehydratedDevice(of: userID)?.deviceID
-            // In whichever spelling: see `AddDevice`.
-            let isFree = try !decider.rows.loggedIn(userID).contains { $0.deviceID == deviceID }
+            let isFree = try !decider.rows.loggedIn(userID).contains {
+                $0.deviceID.isUnicodeEquivalent(to: deviceID)
+            }
             guard isFree, try !decider.rows.isCrossSigningKey(deviceID, of: userID) else {
                 return .rejected(
                     .invalidParam(
@@ -90,7 +91,7 @@ package struct SetDehydratedDevice: CommandPayload {
             let set = DehydratedDeviceSet(
                 userID: userID,
                 deviceID: deviceID,
-                createdAt: context.wallMilliseconds,
+                createdAt: context.now,
                 sealedName: decider.seal(Array(name.utf8), .device(userID, deviceID), key),
                 sealedData: decider.seal(data, .dehydratedDevice(userID), key)
             )
@@ -113,16 +114,16 @@ package struct SetDehydratedDevice: CommandPayload {
 package struct DehydratedDeviceSet: FactPayload {
     package static var kind: UInt8 { 59 }
     package static var retention: Retention { .passing }
-    package var userID: String
-    package var deviceID: String
-    package var createdAt: UInt64
+    package var userID: UserID
+    package var deviceID: DeviceID
+    package var createdAt: WallTime
     package var sealedName: [UInt8]
     package var sealedData: [UInt8]
 
     package init(
-        userID: String,
-        deviceID: String,
-        createdAt: UInt64,
+        userID: UserID,
+        deviceID: DeviceID,
+        createdAt: WallTime,
         sealedName: [UInt8],
         sealedData: [UInt8]
     ) {
@@ -144,7 +145,7 @@ package struct DehydratedDeviceSet: FactPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         deviceID = try reader.string()
-        createdAt = try reader.varint()
+        createdAt = try reader.wallTime()
         sealedName = Array(try reader.blob())
         sealedData = Array(try reader.blob())
     }

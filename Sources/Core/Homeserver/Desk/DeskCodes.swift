@@ -1,18 +1,18 @@
 import Keyspace
-import MatrixModel
+package import MatrixModel
 package import Primitives
 package import Projections
 
 /// Somebody said on the login page that the `warbler` with a certain user code is theirs. It is kept in the control
 /// plane, since who brings the code does not know whose it became.
 package struct DeskApproval: Row, Hashable {
-    package var userID: String
+    package var userID: UserID
     /// Of the password that they showed.
     package var passwordVersion: UInt64
-    /// Milliseconds since 1970; no earlier than the code's own end.
-    package var expiresAt: UInt64
+    /// Not earlier than the expiry of the code itself.
+    package var expiresAt: WallTime
 
-    package init(userID: String, passwordVersion: UInt64, expiresAt: UInt64) {
+    package init(userID: UserID, passwordVersion: UInt64, expiresAt: WallTime) {
         self.userID = userID
         self.passwordVersion = passwordVersion
         self.expiresAt = expiresAt
@@ -27,7 +27,7 @@ package struct DeskApproval: Row, Hashable {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         passwordVersion = try reader.varint()
-        expiresAt = try reader.varint()
+        expiresAt = try reader.wallTime()
     }
 }
 
@@ -97,7 +97,7 @@ package struct ApproveDeskCode: CommandPayload {
         approval = try DeskApproval(from: &reader)
     }
 
-    package var scopes: [String] { ["desk codes"] }
+    package var scopes: [ByteString] { ["desk codes"] }
     /// Who is to make room has to get in.
     package var relieves: Bool { true }
 
@@ -110,15 +110,14 @@ package struct ApproveDeskCode: CommandPayload {
                 ? .repeated(.done, after: .zero)
                 : .rejected(.forbidden("This code has already been used."))
         }
-        let (all, now) = (
-            try decider.rows.named(decider.rows.keys.deskCodes), context.wallMilliseconds
-        )
+        let all = try decider.rows.named(decider.rows.keys.deskCodes, as: ByteString.self)
+        let now = context.now
         let own = all.count { $0.row.expiresAt > now && $0.row.userID == approval.userID }
         guard own < Self.perUserMax else {
             return .rejected(.limitExceeded(retryAfterMilliseconds: 60_000))
         }
         let over = all.filter { $0.row.expiresAt <= now }.map {
-            Fact.deskCodeSet(DeskCodeSet($0.name, nil))
+            Fact.deskCodeSet(DeskCodeSet($0.name.raw, nil))
         }
         return .append(over + [.deskCodeSet(DeskCodeSet(code, approval))], .done)
     }

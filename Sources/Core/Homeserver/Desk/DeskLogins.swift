@@ -1,17 +1,17 @@
 import Keyspace
-import MatrixModel
+package import MatrixModel
 package import Primitives
 import Projections
 
 extension StateKeys {
-    func deskLogins(_ user: String) -> RowKey<ExpiringNamesRow> {
+    func deskLogins(_ user: UserID) -> RowKey<ExpiringNamesRow> {
         RowKey(key(.deskLogins).last(user))
     }
 }
 
 extension StateReader {
     /// Expired ones may be among them.
-    package func deskLogins(of user: String) throws -> [ExpiringName] {
+    package func deskLogins(of user: UserID) throws -> [ExpiringName] {
         try self[keys.deskLogins(user)]?.names ?? []
     }
 }
@@ -20,11 +20,11 @@ extension StateReader {
 package struct DeskLoginsSet: FactPayload {
     package static var kind: UInt8 { 153 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     /// The latest last.
     package var logins: [ExpiringName]
 
-    package init(userID: String, logins: [ExpiringName]) {
+    package init(userID: UserID, logins: [ExpiringName]) {
         self.userID = userID
         self.logins = logins
     }
@@ -74,7 +74,7 @@ package struct OpenDeskLogin: CommandPayload {
         login = try ExpiringName(from: &reader)
     }
 
-    package var scopes: [String] { [approval.userID] }
+    package var scopes: [ByteString] { [ByteString(approval.userID)] }
     /// Who is to make room has to get in.
     package var relieves: Bool { true }
 
@@ -82,7 +82,7 @@ package struct OpenDeskLogin: CommandPayload {
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        let (user, now) = (approval.userID, context.wallMilliseconds)
+        let (user, now) = (approval.userID, context.now)
         let spent = try decider.rows.spentCodes(of: user).alive(at: now)
         let used = ExpiringName(Array(code.utf8), until: approval.expiresAt)
         guard used.expiresAt > now, !spent.contains(used.name),
@@ -110,10 +110,10 @@ package struct OpenDeskLogin: CommandPayload {
 
 /// Logs one out.
 package struct CloseDeskLogin: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     package var tokenMAC: [UInt8]
 
-    package init(userID: String, tokenMAC: [UInt8]) {
+    package init(userID: UserID, tokenMAC: [UInt8]) {
         self.userID = userID
         self.tokenMAC = tokenMAC
     }
@@ -130,7 +130,7 @@ package struct CloseDeskLogin: CommandPayload {
         tokenMAC = Array(try reader.blob())
     }
 
-    package var scopes: [String] { [userID] }
+    package var scopes: [ByteString] { [ByteString(userID)] }
     package static var isUrgent: Bool { true }
 
     package func decide(

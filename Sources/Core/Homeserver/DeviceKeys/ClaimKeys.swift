@@ -1,24 +1,24 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Hands out a one-time key of some of a user's devices, each once and to nobody else; where none is left,
 /// the fallback key.
 package struct ClaimKeys: CommandPayload {
     package struct Wish: Hashable, Sendable {
-        package var deviceID: String
-        package var algorithm: String
-        package init(deviceID: String, algorithm: String) {
+        package var deviceID: DeviceID
+        package var algorithm: ByteString
+        package init(deviceID: DeviceID, algorithm: ByteString) {
             self.deviceID = deviceID
             self.algorithm = algorithm
         }
     }
 
-    package var userID: String
+    package var userID: UserID
     /// Each device once.
     package var wishes: [Wish]
     /// The user who claims the keys.
-    package var claimant: String?
-    package init(userID: String, wishes: [Wish], claimant: String? = nil) {
+    package var claimant: UserID?
+    package init(userID: UserID, wishes: [Wish], claimant: UserID? = nil) {
         self.userID = userID
         self.wishes = wishes
         self.claimant = claimant
@@ -45,8 +45,8 @@ package struct ClaimKeys: CommandPayload {
         claimant = try reader.optionalString()
     }
 
-    static func scope(of user: String) -> String { user + "\u{0}keys" }
-    package var scopes: [String] {
+    static func scope(of user: UserID) -> ByteString { "\(user)\u{0}keys" }
+    package var scopes: [ByteString] {
         #if PLANTED_BUGS
         if PlantedBug.claimsCross.isActive { return [] }
         #endif

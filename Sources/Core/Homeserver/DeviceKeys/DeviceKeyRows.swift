@@ -1,4 +1,5 @@
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -27,9 +28,9 @@ package struct DeviceTallyRow: Row, Hashable {
     /// The log index that began it: what was there before a logout went with it.
     package var since: LogIndex
     /// One-time keys that are left, by algorithm.
-    package var oneTime: [String: UInt64] = [:]
+    package var oneTime: [ByteString: UInt64] = [:]
     /// Algorithms whose fallback key nobody was handed yet.
-    package var unusedFallbacks: [String] = []
+    package var unusedFallbacks: [ByteString] = []
     /// To-device messages.
     package var waiting: UInt64 = 0
     /// Theirs.
@@ -53,7 +54,7 @@ package struct DeviceTallyRow: Row, Hashable {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         since = LogIndex(try reader.varint())
         let counts = try reader.list(limit: UploadKeys.oneTimeMax) { reader throws(DecodeError) in
-            (try reader.string(), try reader.varint())
+            (try reader.string() as ByteString, try reader.varint())
         }
         oneTime = Dictionary(counts) { $1 }
         unusedFallbacks = try reader.strings(limit: UploadKeys.oneTimeMax)
@@ -94,86 +95,86 @@ package struct OneTimeKeyRow: Row {
 }
 
 extension StateKeys {
-    package func deviceKeys(_ user: String, _ device: String) -> RowKey<DeviceKeysRow> {
+    package func deviceKeys(_ user: UserID, _ device: DeviceID) -> RowKey<DeviceKeysRow> {
         RowKey(key(.deviceKeys).text(user).last(device))
     }
-    func deviceKeys(_ user: String) -> RowPrefix<DeviceKeysRow> {
+    func deviceKeys(_ user: UserID) -> RowPrefix<DeviceKeysRow> {
         RowPrefix(key(.deviceKeys).text(user))
     }
-    func deviceTally(_ user: String, _ device: String) -> RowKey<DeviceTallyRow> {
+    func deviceTally(_ user: UserID, _ device: DeviceID) -> RowKey<DeviceTallyRow> {
         RowKey(key(.deviceTally).text(user).last(device))
     }
-    func deviceTallies(_ user: String) -> RowPrefix<DeviceTallyRow> {
+    func deviceTallies(_ user: UserID) -> RowPrefix<DeviceTallyRow> {
         RowPrefix(key(.deviceTally).text(user))
     }
     /// By algorithm, in the order in which they were uploaded.
     func oneTimeKey(
-        _ user: String,
-        _ device: String,
-        _ algorithm: String,
+        _ user: UserID,
+        _ device: DeviceID,
+        _ algorithm: ByteString,
         _ position: StreamPosition
     ) -> RowKey<OneTimeKeyRow> {
         RowKey(key(.oneTimeKey).text(user).text(device).text(algorithm).u64(position.raw))
     }
     /// One that nobody is handed (`OneTimeKeysVoided`).
     func heldKey(
-        _ user: String,
-        _ device: String,
-        _ algorithm: String
+        _ user: UserID,
+        _ device: DeviceID,
+        _ algorithm: ByteString
     ) -> RowKey<OneTimeKeyRow> { oneTimeKey(user, device, algorithm, .zero) }
     func oneTimeKeys(
-        _ user: String,
-        _ device: String,
-        _ algorithm: String
+        _ user: UserID,
+        _ device: DeviceID,
+        _ algorithm: ByteString
     ) -> RowPrefix<OneTimeKeyRow> {
         RowPrefix(key(.oneTimeKey).text(user).text(device).text(algorithm))
     }
-    func oneTimeKeys(_ user: String, _ device: String) -> RowPrefix<OneTimeKeyRow> {
+    func oneTimeKeys(_ user: UserID, _ device: DeviceID) -> RowPrefix<OneTimeKeyRow> {
         RowPrefix(key(.oneTimeKey).text(user).text(device))
     }
     func oneTimeKeyName(
-        _ user: String,
-        _ device: String,
-        _ name: String
+        _ user: UserID,
+        _ device: DeviceID,
+        _ name: ByteString
     ) -> RowKey<OneTimeKeyNameRow> {
         RowKey(key(.oneTimeKeyName).text(user).text(device).last(name))
     }
-    func oneTimeKeyNames(_ user: String, _ device: String) -> RowPrefix<OneTimeKeyNameRow> {
+    func oneTimeKeyNames(_ user: UserID, _ device: DeviceID) -> RowPrefix<OneTimeKeyNameRow> {
         RowPrefix(key(.oneTimeKeyName).text(user).text(device))
     }
     /// The log index at which a user's devices last had a reason to look at somebody's keys again, other than
     /// that rooms say so: at their own, or at those of people whom they signed.
-    func keyNews(_ user: String, of subject: String) -> RowKey<Counter> {
+    func keyNews(_ user: UserID, of subject: UserID) -> RowKey<Counter> {
         RowKey(key(.keyNews).text(user).last(subject))
     }
-    func keyNews(_ user: String) -> RowPrefix<Counter> { RowPrefix(key(.keyNews).text(user)) }
+    func keyNews(_ user: UserID) -> RowPrefix<Counter> { RowPrefix(key(.keyNews).text(user)) }
 }
 
 extension StateReader {
-    package func deviceKeys(_ user: String, _ device: String) throws -> DeviceKeysRow? {
+    package func deviceKeys(_ user: UserID, _ device: DeviceID) throws -> DeviceKeysRow? {
         try self[keys.deviceKeys(user, device)]
     }
 
     /// By device, those that published none left out.
-    package func publishedKeys(of user: String) throws -> [(deviceID: String, keys: [UInt8])] {
+    package func publishedKeys(of user: UserID) throws -> [(deviceID: DeviceID, keys: [UInt8])] {
         try named(keys.deviceKeys(user)).compactMap {
             $0.row.published.isEmpty ? nil : ($0.name, $0.row.published)
         }
     }
 
-    package func deviceTally(_ user: String, _ device: String) throws -> DeviceTallyRow {
+    package func deviceTally(_ user: UserID, _ device: DeviceID) throws -> DeviceTallyRow {
         try self[keys.deviceTally(user, device)] ?? DeviceTallyRow()
     }
 
-    package func deviceTallies(of user: String) throws -> [String: DeviceTallyRow] {
+    package func deviceTallies(of user: UserID) throws -> [DeviceID: DeviceTallyRow] {
         Dictionary(try named(keys.deviceTallies(user)).map { ($0.name, $0.row) }) { $1 }
     }
 
     /// The one-time key that is handed out next.
     func nextOneTimeKey(
-        _ user: String,
-        _ device: String,
-        _ algorithm: String
+        _ user: UserID,
+        _ device: DeviceID,
+        _ algorithm: ByteString
     ) throws -> (position: StreamPosition, key: NamedKey)? {
         var found: (StreamPosition, NamedKey)?
         try rows(keys.oneTimeKeys(user, device, algorithm)) { key, row in
@@ -185,7 +186,7 @@ extension StateReader {
     }
 
     /// By whose keys they are.
-    package func keyNews(for user: String) throws -> [String: LogIndex] {
+    package func keyNews(for user: UserID) throws -> [UserID: LogIndex] {
         Dictionary(try named(keys.keyNews(user)).map { ($0.name, LogIndex($0.row.value)) }) { $1 }
     }
 }

@@ -1,4 +1,5 @@
 import Encryption
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -6,22 +7,22 @@ import Projections
 package struct DeviceKeysUploaded: FactPayload {
     package static var kind: UInt8 { 44 }
     package static var retention: Retention { .passing }
-    package var userID: String
-    package var deviceID: String
+    package var userID: UserID
+    package var deviceID: DeviceID
     /// Its identity keys; empty where they stay.
     package var published: [UInt8]
     package var oneTime: [NamedKey]
     package var fallbacks: [NamedKey]
     /// Names of one-time keys that were handed out long ago.
-    package var forgotten: [String]
+    package var forgotten: [ByteString]
 
     package init(
-        userID: String,
-        deviceID: String,
+        userID: UserID,
+        deviceID: DeviceID,
         published: [UInt8],
         oneTime: [NamedKey],
         fallbacks: [NamedKey],
-        forgotten: [String]
+        forgotten: [ByteString]
     ) {
         self.userID = userID
         self.deviceID = deviceID
@@ -104,7 +105,7 @@ extension NamedKey {
 
 extension RowFolder {
     /// A device logged out: its keys go, and what waits for it. Says whether others knew it by its keys.
-    mutating func deleteKeys(of device: String, of user: String) throws -> Bool {
+    mutating func deleteKeys(of device: DeviceID, of user: UserID) throws -> Bool {
         let key = keys.deviceKeys(user, device)
         let isKnown = try self[key]?.published.isEmpty == false
         delete(key)
@@ -118,7 +119,7 @@ extension RowFolder {
         deleteUnread(keys.oneTimeKeyNames(user, device))
         deleteUnread(keys.toDevice(user, device))
         // The same ID may come back with other keys.
-        deleteUnread(keys.signatures(user, of: user, device))
+        deleteUnread(keys.signatures(user, of: user, ByteString(device)))
         // What it signed nobody can check any more, and everybody who asks for the user's keys would read.
         if let vouching = try self[keys.crossSigning(user)],
             let master = CrossSigningKeys.id(of: vouching.master)
@@ -126,7 +127,7 @@ extension RowFolder {
             let made = KeySignature(
                 target: user,
                 targetID: master,
-                keyID: KeySignature.name(device),
+                keyID: KeySignature.name(ByteString(device)),
                 signature: ""
             )
             delete(keys.signature(user, made))

@@ -1,5 +1,5 @@
 import Keyspace
-import MatrixModel
+package import MatrixModel
 import MatrixRules
 package import Primitives
 package import Projections
@@ -8,10 +8,10 @@ package import Projections
 package struct DeviceListChanged: PartitionMessage {
     package static var kind: UInt8 { 66 }
     package static var retention: Retention { .passing }
-    package var userID: String
-    package var roomID: String
+    package var userID: UserID
+    package var roomID: RoomID
 
-    package init(userID: String, roomID: String) {
+    package init(userID: UserID, roomID: RoomID) {
         self.userID = userID
         self.roomID = roomID
     }
@@ -40,7 +40,7 @@ package struct DeviceListChanged: PartitionMessage {
         rows.note(.deviceLists(roomID: roomID, index: place.index))
     }
 
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     /// Nobody encrypts in a room that is not encrypted.
     package func receive(
@@ -48,11 +48,11 @@ package struct DeviceListChanged: PartitionMessage {
         _ context: DecisionContext
     ) throws -> Reception {
         let encryption = StateSlot("m.room.encryption")
-        let member = StateSlot("m.room.member", userID)
+        let member = StateSlot("m.room.member", userID.raw)
         guard let head = try decider.head(roomID, knowing: [encryption, member]),
             head.event(at: encryption) != nil
         else { return .replaced([]) }
-        switch head.membership(of: UserID(trusted: userID)) {
+        switch head.membership(of: userID) {
         case .join, .invite: return .recorded
         default: return .replaced([])
         }
@@ -62,12 +62,14 @@ package struct DeviceListChanged: PartitionMessage {
 extension MembershipRow {
     /// What is read to have rooms hear of a user's devices (`spreadDeviceList`): which rooms there are must not
     /// change meanwhile, or one of them never hears of it.
-    static func scopes(ofDevicesOf user: String) -> [String] { [user, scope(of: user)] }
+    static func scopes(ofDevicesOf user: UserID) -> [ByteString] {
+        [ByteString(user), scope(of: user)]
+    }
 }
 
 extension Decider {
     /// Has all rooms hear of it where somebody may encrypt for the user.
-    func spreadDeviceList(of userID: String) throws -> [Fact] {
+    func spreadDeviceList(of userID: UserID) throws -> [Fact] {
         try rows.memberships(userID).filter { ["join", "invite"].contains($0.row.membership) }
             .map { roomID, _ in
                 DeviceListChanged(userID: userID, roomID: roomID)
@@ -76,7 +78,7 @@ extension Decider {
     }
 
     /// Logs devices out. Others hear of it where they may have encrypted for one of them.
-    func remove(_ devices: [String], of userID: String) throws -> [Fact] {
+    func remove(_ devices: [DeviceID], of userID: UserID) throws -> [Fact] {
         guard !devices.isEmpty else { return [] }
         let removed = Fact.devicesRemoved(DevicesRemoved(userID: userID, deviceIDs: devices))
         let wasKnown = try devices.contains {
@@ -87,11 +89,11 @@ extension Decider {
 }
 
 extension StateKeys {
-    func deviceList(_ room: UInt64, _ user: String) -> RowKey<Counter> {
+    func deviceList(_ room: UInt64, _ user: UserID) -> RowKey<Counter> {
         RowKey(key(.deviceList).u64(room).last(user))
     }
     /// By the index that changed them: a sync reads those that are new and no others.
-    func deviceListLog(_ room: UInt64, _ index: LogIndex, _ user: String) -> RowKey<BareRow> {
+    func deviceListLog(_ room: UInt64, _ index: LogIndex, _ user: UserID) -> RowKey<BareRow> {
         RowKey(key(.deviceListLog).u64(room).u64(index.raw).last(user))
     }
     func deviceListLog(_ room: UInt64, from index: LogIndex) -> RowKey<BareRow> {
@@ -108,15 +110,15 @@ extension StateReader {
         in room: RoomRow,
         since index: LogIndex,
         until last: LogIndex
-    ) throws -> [String] {
-        var found: [String] = []
+    ) throws -> [UserID] {
+        var found: [UserID] = []
         try scan(
             keys.deviceListLog(room.number),
             from: keys.deviceListLog(room.number, from: index.next),
             to: keys.deviceListLog(room.number, from: last.next)
         ) { key, _ in
             _ = key.u64()
-            if let user = key.last() { found.append(user) }
+            if let user = key.last(as: UserID.self) { found.append(user) }
             return true
         }
         return found

@@ -4,13 +4,8 @@ import Projections
 
 /// A device of somebody.
 struct DevicePlace: Hashable, Sendable {
-    let userID: String
-    let deviceID: String
-
-    /// As rows tell them apart: to `String`, the sign for Kelvin is a K.
-    static func == (a: DevicePlace, b: DevicePlace) -> Bool {
-        a.deviceID.sameBytes(as: b.deviceID) && a.userID.sameBytes(as: b.userID)
-    }
+    let userID: UserID
+    let deviceID: DeviceID
 }
 
 /// What is counted of devices, as the folds so far left it. Every message to a device changes it, and every key of

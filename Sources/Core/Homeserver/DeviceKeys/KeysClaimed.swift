@@ -1,13 +1,14 @@
+package import MatrixModel
 package import Primitives
 
 /// Keys of a user's devices were handed out.
 package struct KeysClaimed: FactPayload {
     package struct Claim: Hashable, Sendable {
-        package var deviceID: String
-        package var algorithm: String
+        package var deviceID: DeviceID
+        package var algorithm: ByteString
         /// Where the one-time key was uploaded; zero: it is the fallback key.
         package var position: StreamPosition
-        package init(deviceID: String, algorithm: String, position: StreamPosition) {
+        package init(deviceID: DeviceID, algorithm: ByteString, position: StreamPosition) {
             self.deviceID = deviceID
             self.algorithm = algorithm
             self.position = position
@@ -16,10 +17,10 @@ package struct KeysClaimed: FactPayload {
 
     package static var kind: UInt8 { 45 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var claims: [Claim]
 
-    package init(userID: String, claims: [Claim]) {
+    package init(userID: UserID, claims: [Claim]) {
         self.userID = userID
         self.claims = claims
     }

@@ -1,18 +1,18 @@
-import Primitives
+package import Primitives
 
 /// A public key under the name that its device gave it: `signed_curve25519:AAAAHg`.
 package struct NamedKey: Hashable, Sendable {
-    package var name: String
+    package var name: ByteString
     /// What others are handed: canonical JSON.
     package var content: [UInt8]
-    package init(name: String, content: [UInt8]) {
+    package init(name: ByteString, content: [UInt8]) {
         self.name = name
         self.content = content
     }
 
-    package var algorithm: String { Self.algorithm(of: name) }
-    package static func algorithm(of name: String) -> String {
-        String(decoding: name.utf8.prefix { $0 != UInt8(ascii: ":") }, as: UTF8.self)
+    package var algorithm: ByteString { Self.algorithm(of: name) }
+    package static func algorithm(of name: ByteString) -> ByteString {
+        ByteString(String(decoding: name.utf8.prefix { $0 != UInt8(ascii: ":") }, as: UTF8.self))
     }
 
     func encode(into writer: inout ByteWriter) {

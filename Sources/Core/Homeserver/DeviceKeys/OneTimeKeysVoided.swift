@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 
 /// The cluster went on from a backup: one-time keys that are there may have been handed out after the moment that it
@@ -9,10 +10,10 @@ package import Primitives
 /// would never upload keys again.
 package struct OneTimeKeysVoided: FactPayload {
     package struct Device: Hashable, Sendable {
-        package var id: String
+        package var id: DeviceID
         /// The last one-time key that the device uploaded. It is unclaimed if any key is unclaimed.
         package var last: NamedKey?
-        package init(_ id: String, last: NamedKey? = nil) {
+        package init(_ id: DeviceID, last: NamedKey? = nil) {
             self.id = id
             self.last = last
         }
@@ -21,10 +22,10 @@ package struct OneTimeKeysVoided: FactPayload {
     package static var kind: UInt8 { 58 }
     package static var version: UInt8 { 2 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var devices: [Device]
 
-    package init(userID: String, devices: [Device]) {
+    package init(userID: UserID, devices: [Device]) {
         self.userID = userID
         self.devices = devices
     }

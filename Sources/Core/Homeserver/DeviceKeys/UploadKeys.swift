@@ -1,4 +1,4 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -17,15 +17,15 @@ package struct UploadKeys: CommandPayload {
     /// Names that stay known behind their keys: more than one upload, with its repetitions.
     static let namesMax = 500
 
-    package var userID: String
-    package var deviceID: String
+    package var userID: UserID
+    package var deviceID: DeviceID
     /// Its identity keys as it signed them, canonical JSON; empty where it sends none.
     package var published: [UInt8]
     package var oneTime: [NamedKey]
     package var fallbacks: [NamedKey]
     package init(
-        userID: String,
-        deviceID: String,
+        userID: UserID,
+        deviceID: DeviceID,
         published: [UInt8] = [],
         oneTime: [NamedKey] = [],
         fallbacks: [NamedKey] = []
@@ -62,8 +62,9 @@ package struct UploadKeys: CommandPayload {
     }
 
     /// The device must not go meanwhile, and its keys not be handed out.
-    package var scopes: [String] {
-        let device = published.isEmpty ? [userID] : MembershipRow.scopes(ofDevicesOf: userID)
+    package var scopes: [ByteString] {
+        let device =
+            published.isEmpty ? [ByteString(userID)] : MembershipRow.scopes(ofDevicesOf: userID)
         return device + [ClaimKeys.scope(of: userID)]
     }
 
@@ -90,7 +91,9 @@ package struct UploadKeys: CommandPayload {
             )
         }
         let known = Dictionary(
-            try rows.named(rows.keys.oneTimeKeyNames(userID, deviceID)).map { ($0.name, $0.row) }
+            try rows.named(rows.keys.oneTimeKeyNames(userID, deviceID), as: ByteString.self).map {
+                ($0.name, $0.row)
+            }
         ) { $1 }
         let added = oneTime.filter { known[$0.name] == nil }
         let conflict = oneTime.first { known[$0.name].map(\.digest) ?? $0.digest != $0.digest }
@@ -108,7 +111,7 @@ package struct UploadKeys: CommandPayload {
         guard algorithms.count <= Self.algorithmsMax else {
             return .rejected(.tooManyAlgorithms)
         }
-        let answer = conflict.map { CommandAnswer.text($0.name) } ?? .done
+        let answer = conflict.map { CommandAnswer.text($0.name.raw) } ?? .done
         guard isNew || !added.isEmpty || !fallbacks.isEmpty else {
             return .repeated(answer, after: .zero)
         }
@@ -126,10 +129,10 @@ package struct UploadKeys: CommandPayload {
 
     /// Names of keys that are not there any more, the oldest first.
     private func handedOut(
-        _ known: [String: OneTimeKeyNameRow],
+        _ known: [ByteString: OneTimeKeyNameRow],
         _ rows: StateReader
-    ) throws -> [(name: String, position: StreamPosition)] {
-        var next: [String: StreamPosition] = [:]
+    ) throws -> [(name: ByteString, position: StreamPosition)] {
+        var next: [ByteString: StreamPosition] = [:]
         for algorithm in Set(known.keys.map(NamedKey.algorithm)) {
             // Keys go in the order in which they came.
             next[algorithm] =

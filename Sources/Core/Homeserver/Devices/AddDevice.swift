@@ -1,25 +1,25 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// A device that logs in: its token arrives as a MAC, never in the clear. A known device stays what it
 /// was and gets a new token; one too many takes the place of the one that was not used for longest.
 package struct AddDevice: CommandPayload {
-    package var userID: String
-    package var deviceID: String
+    package var userID: UserID
+    package var deviceID: DeviceID
     package var tokenMAC: [UInt8]
     package var displayName: String?
-    /// When the gateway last heard of the user's other devices, by their IDs, in milliseconds since 1970.
+    /// When the gateway last heard of the user's other devices, by their IDs.
     /// It may know nothing of some: those were used when they logged in.
-    package var lastSeen: [String: UInt64]
+    package var lastSeen: [DeviceID: WallTime]
     /// Where the login comes from, under a name that only the servers know; 0 for nowhere.
     package var network: UInt64
     package init(
-        userID: String,
-        deviceID: String,
+        userID: UserID,
+        deviceID: DeviceID,
         tokenMAC: [UInt8],
         displayName: String?,
-        lastSeen: [String: UInt64] = [:],
+        lastSeen: [DeviceID: WallTime] = [:],
         network: UInt64 = 0
     ) {
         self.userID = userID
@@ -52,13 +52,13 @@ package struct AddDevice: CommandPayload {
         tokenMAC = Array(try reader.blob())
         displayName = try reader.optionalString()
         let seen = try reader.list(limit: Command.itemsMax) { reader throws(DecodeError) in
-            (try reader.string(), try reader.varint())
+            (try reader.string() as DeviceID, try reader.wallTime())
         }
         lastSeen = Dictionary(seen) { $1 }
         network = try reader.u64()
     }
 
-    package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }
+    package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
 
     package func decide(
         in decider: inout Decider,
@@ -66,7 +66,8 @@ package struct AddDevice: CommandPayload {
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
             let networks = try decider.rows.account(userID)?.networks ?? []
-            guard try decider.rows.dehydratedDevice(of: userID)?.deviceID != deviceID else {
+            let dehydrated = try decider.rows.dehydratedDevice(of: userID)?.deviceID
+            guard dehydrated?.isUnicodeEquivalent(to: deviceID) != true else {
                 return .rejected(
                     .invalidParam("This device ID is already in use by the dehydrated device")
                 )
@@ -81,9 +82,8 @@ package struct AddDevice: CommandPayload {
                     .invalidParam("This device ID is already in use by a cross-signing key")
                 )
             }
-            // Rows go by bytes, while `==` takes all spellings of a letter for one: no two IDs may differ by that alone.
             let others = try decider.rows.loggedIn(userID)
-            guard !others.contains(where: { $0.deviceID == deviceID }) else {
+            guard !others.contains(where: { $0.deviceID.isUnicodeEquivalent(to: deviceID) }) else {
                 return .rejected(
                     .invalidParam(
                         "This device ID is Unicode-equivalent to the ID of an existing device. Choose another ID."
@@ -104,21 +104,21 @@ package struct AddDevice: CommandPayload {
     /// Who has to go so that no more than `count` stay. Those that their owner vouched for are not among them, nor
     /// can anybody else make many of them: they go where there are ten times as many.
     private func leastUsed(
-        among devices: [(deviceID: String, row: DeviceRow)],
-        sparing signed: () throws -> [String],
+        among devices: [(deviceID: DeviceID, row: DeviceRow)],
+        sparing signed: () throws -> [ByteString],
         leaving count: Int
-    ) rethrows -> [String] {
+    ) rethrows -> [DeviceID] {
         guard devices.count > count else { return [] }
         let signed = Set(try signed())
         let oldest = devices.sorted { lastUse(of: $0) < lastUse(of: $1) }.map(\.deviceID)
-        let strangers = oldest.filter { !signed.contains($0) }
-        let owned = oldest.filter(signed.contains)
+        let strangers = oldest.filter { !signed.contains(ByteString($0)) }
+        let owned = oldest.filter { signed.contains(ByteString($0)) }
         let gone = strangers.prefix(devices.count - count)
         return Array(gone) + owned.prefix(max(0, owned.count - 10 * max(count, 1)))
     }
 
-    private func lastUse(of device: (deviceID: String, row: DeviceRow)) -> UInt64 {
-        max(device.row.createdAt, lastSeen[device.deviceID] ?? 0)
+    private func lastUse(of device: (deviceID: DeviceID, row: DeviceRow)) -> WallTime {
+        max(device.row.createdAt, lastSeen[device.deviceID] ?? .zero)
     }
 
     /// The device as it is recorded, also beside a new account.
@@ -131,12 +131,12 @@ package struct AddDevice: CommandPayload {
         let sealedName = displayName.map {
             decider.seal(Array($0.utf8), .device(userID, deviceID), key)
         }
-        return fact(since: context.wallMilliseconds, sealedName ?? [], after: networks)
+        return fact(since: context.now, sealedName ?? [], after: networks)
     }
 
     /// - Parameter networks: that the account logged in from before.
     private func fact(
-        since createdAt: UInt64,
+        since createdAt: WallTime,
         _ sealedName: [UInt8],
         after networks: [UInt64]
     ) -> Fact {

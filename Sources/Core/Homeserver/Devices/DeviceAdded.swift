@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 
 /// A device logged in, or an existing one got a new token.
@@ -5,19 +6,19 @@ package struct DeviceAdded: FactPayload {
     package static var kind: UInt8 { 33 }
     package static var version: UInt8 { 2 }
     package static var retention: Retention { .passing }
-    package var userID: String
-    package var deviceID: String
+    package var userID: UserID
+    package var deviceID: DeviceID
     package var tokenMAC: [UInt8]
-    package var createdAt: UInt64
+    package var createdAt: WallTime
     package var sealedName: [UInt8]
     /// The new value of `AccountRow.networks`: the networks from which the user has logged in.
     package var networks: [UInt64]
 
     package init(
-        userID: String,
-        deviceID: String,
+        userID: UserID,
+        deviceID: DeviceID,
         tokenMAC: [UInt8],
-        createdAt: UInt64,
+        createdAt: WallTime,
         sealedName: [UInt8],
         networks: [UInt64]
     ) {
@@ -42,7 +43,7 @@ package struct DeviceAdded: FactPayload {
         userID = try reader.string()
         deviceID = try reader.string()
         tokenMAC = Array(try reader.blob())
-        createdAt = try reader.varint()
+        createdAt = try reader.wallTime()
         sealedName = Array(try reader.blob())
         networks = try reader.networks()
     }

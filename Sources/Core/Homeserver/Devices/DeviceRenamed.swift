@@ -1,14 +1,15 @@
+package import MatrixModel
 package import Primitives
 
 /// A device has a new display name, sealed.
 package struct DeviceRenamed: FactPayload {
     package static var kind: UInt8 { 34 }
     package static var retention: Retention { .passing }
-    package var userID: String
-    package var deviceID: String
+    package var userID: UserID
+    package var deviceID: DeviceID
     package var sealedName: [UInt8]
 
-    package init(userID: String, deviceID: String, sealedName: [UInt8]) {
+    package init(userID: UserID, deviceID: DeviceID, sealedName: [UInt8]) {
         self.userID = userID
         self.deviceID = deviceID
         self.sealedName = sealedName

@@ -1,13 +1,14 @@
 package import Encryption
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
 package struct DeviceRow: Row {
     package var tokenMAC: [UInt8]
-    package var createdAt: UInt64
+    package var createdAt: WallTime
     package var sealedName: [UInt8]
-    package init(tokenMAC: [UInt8], createdAt: UInt64, sealedName: [UInt8]) {
+    package init(tokenMAC: [UInt8], createdAt: WallTime, sealedName: [UInt8]) {
         self.tokenMAC = tokenMAC
         self.createdAt = createdAt
         self.sealedName = sealedName
@@ -19,20 +20,25 @@ package struct DeviceRow: Row {
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         tokenMAC = Array(try reader.blob())
-        createdAt = try reader.varint()
+        createdAt = try reader.wallTime()
         sealedName = Array(try reader.blob())
     }
 }
 
 /// Whose token a MAC belongs to.
 package struct TokenRow: Row {
-    package var userID: String
-    package var deviceID: String
+    package var userID: UserID
+    package var deviceID: DeviceID
     /// Of tokens that are renewed: the latest renewal whose tokens the client uses (`Renewal`).
     package var renewal: UInt64
-    /// When it began to, in milliseconds since 1970.
-    package var renewedAt: UInt64
-    package init(userID: String, deviceID: String, renewal: UInt64 = 0, renewedAt: UInt64 = 0) {
+    /// When it began to.
+    package var renewedAt: WallTime
+    package init(
+        userID: UserID,
+        deviceID: DeviceID,
+        renewal: UInt64 = 0,
+        renewedAt: WallTime = .zero
+    ) {
         self.userID = userID
         self.deviceID = deviceID
         self.renewal = renewal
@@ -49,15 +55,21 @@ package struct TokenRow: Row {
         userID = try reader.string()
         deviceID = try reader.string()
         renewal = try reader.varint()
-        renewedAt = try reader.varint()
+        renewedAt = try reader.wallTime()
     }
 }
 
+extension DeviceID {
+    /// Returns whether both IDs are canonically equivalent, like `K` and the Kelvin sign.
+    /// Such IDs look the same, so a user may not have both.
+    func isUnicodeEquivalent(to other: DeviceID) -> Bool { raw == other.raw }
+}
+
 extension StateKeys {
-    package func device(_ user: String, _ device: String) -> RowKey<DeviceRow> {
+    package func device(_ user: UserID, _ device: DeviceID) -> RowKey<DeviceRow> {
         RowKey(key(.device).text(user).last(device))
     }
-    package func devices(_ user: String) -> RowPrefix<DeviceRow> {
+    package func devices(_ user: UserID) -> RowPrefix<DeviceRow> {
         RowPrefix(key(.device).text(user))
     }
     package func accessToken(_ mac: [UInt8]) -> RowKey<TokenRow> {
@@ -66,17 +78,17 @@ extension StateKeys {
 }
 
 extension ItemBinding {
-    package static func device(_ user: String, _ device: String) -> ItemBinding {
-        ItemBinding(user: user, kind: .device, name: device)
+    package static func device(_ user: UserID, _ device: DeviceID) -> ItemBinding {
+        ItemBinding(user: user.raw, kind: .device, name: device.raw)
     }
 }
 
 extension StateReader {
     package func token(_ mac: [UInt8]) throws -> TokenRow? { try self[keys.accessToken(mac)] }
-    package func device(_ user: String, _ device: String) throws -> DeviceRow? {
+    package func device(_ user: UserID, _ device: DeviceID) throws -> DeviceRow? {
         try self[keys.device(user, device)]
     }
-    package func devices(_ user: String) throws -> [(deviceID: String, row: DeviceRow)] {
+    package func devices(_ user: UserID) throws -> [(deviceID: DeviceID, row: DeviceRow)] {
         try named(keys.devices(user)).map { ($0.name, $0.row) }
     }
 }

@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -5,10 +6,10 @@ import Projections
 package struct DevicesRemoved: FactPayload {
     package static var kind: UInt8 { 35 }
     package static var retention: Retention { .passing }
-    package var userID: String
-    package var deviceIDs: [String]
+    package var userID: UserID
+    package var deviceIDs: [DeviceID]
 
-    package init(userID: String, deviceIDs: [String]) {
+    package init(userID: UserID, deviceIDs: [DeviceID]) {
         self.userID = userID
         self.deviceIDs = deviceIDs
     }

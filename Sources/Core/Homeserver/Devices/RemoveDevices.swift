@@ -1,11 +1,12 @@
+package import MatrixModel
 package import Primitives
 
 /// Logs devices out: those named, or when none is all that somebody logged in with, and whatever was about to log
 /// in.
 package struct RemoveDevices: CommandPayload {
-    package var userID: String
-    package var deviceIDs: [String]
-    package init(userID: String, deviceIDs: [String]) {
+    package var userID: UserID
+    package var deviceIDs: [DeviceID]
+    package init(userID: UserID, deviceIDs: [DeviceID]) {
         self.userID = userID
         self.deviceIDs = deviceIDs
     }
@@ -22,7 +23,7 @@ package struct RemoveDevices: CommandPayload {
         deviceIDs = try reader.strings(limit: Command.itemsMax)
     }
 
-    package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }
+    package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
     package var relieves: Bool { true }
 
     package func decide(

@@ -1,13 +1,13 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Gives a device another display name.
 package struct RenameDevice: CommandPayload {
-    package var userID: String
-    package var deviceID: String
+    package var userID: UserID
+    package var deviceID: DeviceID
     package var name: String
-    package init(userID: String, deviceID: String, name: String) {
+    package init(userID: UserID, deviceID: DeviceID, name: String) {
         self.userID = userID
         self.deviceID = deviceID
         self.name = name
@@ -27,7 +27,7 @@ package struct RenameDevice: CommandPayload {
         name = try reader.string()
     }
 
-    package var scopes: [String] { [userID] }
+    package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(
         in decider: inout Decider,

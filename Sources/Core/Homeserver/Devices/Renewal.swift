@@ -1,3 +1,5 @@
+package import Primitives
+
 /// Which renewal of a login's tokens something is of. The lower half counts them. The upper half is a mark that tells
 /// apart what two got for the same refresh token.
 ///
@@ -22,12 +24,12 @@ package enum Renewal {
     package static func holds(
         _ renewal: UInt64,
         beside used: UInt64,
-        takenUpAt: UInt64,
-        now: UInt64
+        takenUpAt: WallTime,
+        now: WallTime
     ) -> Bool {
         // Of two that were given out at once, nobody knows which one the phone has kept.
         if count(renewal) >= count(used) { return true }
-        return count(renewal) &+ 1 >= count(used) && now < takenUpAt &+ grace
+        return count(renewal) &+ 1 >= count(used) && now < takenUpAt.adding(milliseconds: grace)
     }
 
     private static func count(_ renewal: UInt64) -> UInt32 { UInt32(truncatingIfNeeded: renewal) }

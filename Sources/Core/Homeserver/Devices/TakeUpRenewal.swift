@@ -1,13 +1,13 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Notes that a client uses the tokens that a renewal gave it. Until then the refresh token that it got them for holds
 /// however old it is: the answer may have been lost.
 package struct TakeUpRenewal: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     package var tokenMAC: [UInt8]
     package var renewal: UInt64
-    package init(userID: String, tokenMAC: [UInt8], renewal: UInt64) {
+    package init(userID: UserID, tokenMAC: [UInt8], renewal: UInt64) {
         self.userID = userID
         self.tokenMAC = tokenMAC
         self.renewal = renewal
@@ -31,7 +31,7 @@ package struct TakeUpRenewal: CommandPayload {
     }
 
     /// Clients send several requests at once with a new token: one of them is recorded.
-    package var scopes: [String] { ["renewals of " + userID] }
+    package var scopes: [ByteString] { ["renewals of \(userID)"] }
 
     package func decide(
         in decider: inout Decider,
@@ -46,7 +46,7 @@ package struct TakeUpRenewal: CommandPayload {
         let fact = TokensRenewed(
             tokenMAC: tokenMAC,
             renewal: renewal,
-            takenUpAt: context.wallMilliseconds
+            takenUpAt: context.now
         )
         return .append([.tokensRenewed(fact)], .done)
     }

@@ -7,10 +7,9 @@ package struct TokensRenewed: FactPayload {
     package static var retention: Retention { .passing }
     package var tokenMAC: [UInt8]
     package var renewal: UInt64
-    /// Milliseconds since 1970.
-    package var takenUpAt: UInt64
+    package var takenUpAt: WallTime
 
-    package init(tokenMAC: [UInt8], renewal: UInt64, takenUpAt: UInt64) {
+    package init(tokenMAC: [UInt8], renewal: UInt64, takenUpAt: WallTime) {
         self.tokenMAC = tokenMAC
         self.renewal = renewal
         self.takenUpAt = takenUpAt
@@ -25,7 +24,7 @@ package struct TokensRenewed: FactPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         tokenMAC = Array(try reader.blob())
         renewal = try reader.varint()
-        takenUpAt = try reader.varint()
+        takenUpAt = try reader.wallTime()
     }
 
     package func fold(

@@ -1,16 +1,17 @@
+package import MatrixModel
 package import Primitives
 import Projections
 
-/// An alias is held for a room until `expiresAt` (ms) unless confirmed.
+/// An alias is held for a room until `expiresAt` unless confirmed.
 package struct AliasReserved: FactPayload {
     package static var kind: UInt8 { 50 }
     package static var retention: Retention { .kept }
-    package var alias: String
-    package var roomID: String
-    package var creator: String
-    package var expiresAt: UInt64
+    package var alias: RoomAlias
+    package var roomID: RoomID
+    package var creator: UserID
+    package var expiresAt: WallTime
 
-    package init(alias: String, roomID: String, creator: String, expiresAt: UInt64) {
+    package init(alias: RoomAlias, roomID: RoomID, creator: UserID, expiresAt: WallTime) {
         self.alias = alias
         self.roomID = roomID
         self.creator = creator
@@ -28,7 +29,7 @@ package struct AliasReserved: FactPayload {
         alias = try reader.string()
         roomID = try reader.string()
         creator = try reader.string()
-        expiresAt = try reader.varint()
+        expiresAt = try reader.wallTime()
     }
 
     package func fold(
@@ -49,11 +50,11 @@ package struct AliasReserved: FactPayload {
 package struct AliasConfirmed: PartitionMessage {
     package static var kind: UInt8 { 51 }
     package static var retention: Retention { .kept }
-    package var alias: String
-    package var roomID: String
-    package var creator: String
+    package var alias: RoomAlias
+    package var roomID: RoomID
+    package var creator: UserID
 
-    package init(alias: String, roomID: String, creator: String) {
+    package init(alias: RoomAlias, roomID: RoomID, creator: UserID) {
         self.alias = alias
         self.roomID = roomID
         self.creator = creator
@@ -76,12 +77,12 @@ package struct AliasConfirmed: PartitionMessage {
         at place: FactPlace
     ) throws {
         try rows.unlist(alias)
-        let row = AliasRow(roomID: roomID, creator: creator, isConfirmed: true, expiresAt: 0)
+        let row = AliasRow(roomID: roomID, creator: creator, isConfirmed: true, expiresAt: .zero)
         rows.put(rows.keys.alias(alias), row)
         rows.put(rows.keys.aliasOfRoom(roomID, alias), .empty)
     }
 
-    package var scopes: [String] { [alias] }
+    package var scopes: [ByteString] { [ByteString(alias)] }
 
     package func receive(
         in decider: inout Decider,
@@ -94,7 +95,7 @@ package struct AliasConfirmed: PartitionMessage {
             known.isConfirmed
             ? known.roomID == roomID
                 // The reservation may name a placeholder for the room, so its creator tells whose it is.
-            : known.creator == creator || known.expiresAt <= context.wallMilliseconds
+            : known.creator == creator || known.expiresAt <= context.now
         return isOurs ? .recorded : .replaced([])
     }
 }
@@ -103,9 +104,9 @@ package struct AliasConfirmed: PartitionMessage {
 package struct AliasRemoved: FactPayload {
     package static var kind: UInt8 { 52 }
     package static var retention: Retention { .kept }
-    package var alias: String
+    package var alias: RoomAlias
 
-    package init(alias: String) {
+    package init(alias: RoomAlias) {
         self.alias = alias
     }
 
@@ -128,7 +129,7 @@ package struct AliasRemoved: FactPayload {
 
 extension RowFolder {
     /// Takes an alias out of the list of its room.
-    fileprivate mutating func unlist(_ alias: String) throws {
+    fileprivate mutating func unlist(_ alias: RoomAlias) throws {
         guard let row = try self[keys.alias(alias)], row.isConfirmed else { return }
         delete(keys.aliasOfRoom(row.roomID, alias))
     }

@@ -1,14 +1,15 @@
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
 package struct AliasRow: Row {
-    package var roomID: String
-    package var creator: String
+    package var roomID: RoomID
+    package var creator: UserID
     package var isConfirmed: Bool
-    /// Milliseconds since 1970; only for reservations.
-    package var expiresAt: UInt64
-    package init(roomID: String, creator: String, isConfirmed: Bool, expiresAt: UInt64) {
+    /// The end of the reservation, or `.zero` for a confirmed alias.
+    package var expiresAt: WallTime
+    package init(roomID: RoomID, creator: UserID, isConfirmed: Bool, expiresAt: WallTime) {
         self.roomID = roomID
         self.creator = creator
         self.isConfirmed = isConfirmed
@@ -24,25 +25,25 @@ package struct AliasRow: Row {
         roomID = try reader.string()
         creator = try reader.string()
         isConfirmed = try reader.bool()
-        expiresAt = try reader.varint()
+        expiresAt = try reader.wallTime()
     }
 }
 
 extension StateKeys {
-    package func alias(_ alias: String) -> RowKey<AliasRow> { RowKey(key(.alias).last(alias)) }
-    package func aliasOfRoom(_ roomID: String, _ alias: String) -> RowKey<BareRow> {
+    package func alias(_ alias: RoomAlias) -> RowKey<AliasRow> { RowKey(key(.alias).last(alias)) }
+    package func aliasOfRoom(_ roomID: RoomID, _ alias: RoomAlias) -> RowKey<BareRow> {
         RowKey(key(.aliasOfRoom).text(roomID).last(alias))
     }
-    package func aliases(ofRoom roomID: String) -> RowPrefix<BareRow> {
+    package func aliases(ofRoom roomID: RoomID) -> RowPrefix<BareRow> {
         RowPrefix(key(.aliasOfRoom).text(roomID))
     }
 }
 
 extension StateReader {
-    package func alias(_ alias: String) throws -> AliasRow? { try self[keys.alias(alias)] }
+    package func alias(_ alias: RoomAlias) throws -> AliasRow? { try self[keys.alias(alias)] }
 
     /// Confirmed aliases of this partition that stand for a room, sorted.
-    package func aliases(of roomID: String) throws -> [String] {
-        try named(keys.aliases(ofRoom: roomID)).map(\.name)
+    package func aliases(of roomID: RoomID) throws -> [RoomAlias] {
+        try named(keys.aliases(ofRoom: roomID), as: RoomAlias.self).map(\.name)
     }
 }

@@ -1,12 +1,12 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Has an alias stand for the room that takes another one's place. At no moment is it free for others.
 package struct MoveAlias: CommandPayload {
-    package var alias: String
-    package var from: String
-    package var to: String
-    package init(alias: String, from: String, to: String) {
+    package var alias: RoomAlias
+    package var from: RoomID
+    package var to: RoomID
+    package init(alias: RoomAlias, from: RoomID, to: RoomID) {
         self.alias = alias
         self.from = from
         self.to = to
@@ -26,7 +26,7 @@ package struct MoveAlias: CommandPayload {
         to = try reader.string()
     }
 
-    package var scopes: [String] { [alias] }
+    package var scopes: [ByteString] { [ByteString(alias)] }
 
     package func decide(
         in decider: inout Decider,

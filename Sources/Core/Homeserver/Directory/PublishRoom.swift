@@ -1,13 +1,13 @@
-import MatrixModel
+package import MatrixModel
 import MatrixRules
 package import Primitives
 
 /// Lists a room in the public directory, or takes it off.
 package struct PublishRoom: CommandPayload {
-    package var roomID: String
-    package var userID: String
+    package var roomID: RoomID
+    package var userID: UserID
     package var isPublic: Bool
-    package init(roomID: String, userID: String, isPublic: Bool) {
+    package init(roomID: RoomID, userID: UserID, isPublic: Bool) {
         self.roomID = roomID
         self.userID = userID
         self.isPublic = isPublic
@@ -28,7 +28,7 @@ package struct PublishRoom: CommandPayload {
     }
 
     /// The room's head stands for its rows.
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     package func decide(
         in decider: inout Decider,
@@ -37,9 +37,8 @@ package struct PublishRoom: CommandPayload {
         guard var head = try decider.head(roomID, members: [userID]) else {
             return .rejected(.notFound("Room not found"))
         }
-        let user = UserID(trusted: userID)
-        guard head.membership(of: user) == .join,
-            head.power?.permits(user, sending: "m.room.canonical_alias", isState: true) == true
+        guard head.membership(of: userID) == .join,
+            head.power?.permits(userID, sending: "m.room.canonical_alias", isState: true) == true
         else {
             return .rejected(
                 .forbidden(
@@ -49,7 +48,7 @@ package struct PublishRoom: CommandPayload {
         }
         head.isPublic = isPublic
         head.lastIndex = context.nextIndex
-        decider.rooms[RoomID(trusted: roomID)] = head
+        decider.rooms[roomID] = head
         return .append([.roomPublished(RoomPublished(roomID: roomID, isPublic: isPublic))], .done)
     }
 }

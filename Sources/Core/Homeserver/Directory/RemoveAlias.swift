@@ -1,10 +1,10 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Frees an alias, also one that is only reserved.
 package struct RemoveAlias: CommandPayload {
-    package var alias: String
-    package init(alias: String) { self.alias = alias }
+    package var alias: RoomAlias
+    package init(alias: RoomAlias) { self.alias = alias }
 
     package static var kind: UInt8 { 41 }
 
@@ -16,7 +16,7 @@ package struct RemoveAlias: CommandPayload {
         alias = try reader.string()
     }
 
-    package var scopes: [String] { [alias] }
+    package var scopes: [ByteString] { [ByteString(alias)] }
     package var relieves: Bool { true }
 
     package func decide(

@@ -1,4 +1,4 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Holds an alias for a room, or gives it to one that exists.
@@ -6,12 +6,12 @@ package struct ReserveAlias: CommandPayload {
     /// How long an alias is held for a room that is being created, in milliseconds.
     package static let reservationMilliseconds: UInt64 = 60_000
 
-    package var alias: String
-    package var roomID: String
-    package var creator: String
+    package var alias: RoomAlias
+    package var roomID: RoomID
+    package var creator: UserID
     /// The room exists: the alias is its own from now on.
     package var confirm: Bool
-    package init(alias: String, roomID: String, creator: String, confirm: Bool) {
+    package init(alias: RoomAlias, roomID: RoomID, creator: UserID, confirm: Bool) {
         self.alias = alias
         self.roomID = roomID
         self.creator = creator
@@ -34,14 +34,14 @@ package struct ReserveAlias: CommandPayload {
         confirm = try reader.bool()
     }
 
-    package var scopes: [String] { [alias] }
+    package var scopes: [ByteString] { [ByteString(alias)] }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         if let known = try decider.rows.alias(alias),
-            known.isConfirmed || known.expiresAt > context.wallMilliseconds,
+            known.isConfirmed || known.expiresAt > context.now,
             known.roomID != roomID || known.isConfirmed
         {
             return .rejected(
@@ -60,7 +60,7 @@ package struct ReserveAlias: CommandPayload {
             alias: alias,
             roomID: roomID,
             creator: creator,
-            expiresAt: context.wallMilliseconds + Self.reservationMilliseconds
+            expiresAt: context.now.adding(milliseconds: Self.reservationMilliseconds)
         )
         return .append([.aliasReserved(fact)], .done)
     }

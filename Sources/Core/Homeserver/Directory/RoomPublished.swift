@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -5,10 +6,10 @@ import Projections
 package struct RoomPublished: FactPayload {
     package static var kind: UInt8 { 3 }
     package static var retention: Retention { .kept }
-    package var roomID: String
+    package var roomID: RoomID
     package var isPublic: Bool
 
-    package init(roomID: String, isPublic: Bool) {
+    package init(roomID: RoomID, isPublic: Bool) {
         self.roomID = roomID
         self.isPublic = isPublic
     }
@@ -33,7 +34,7 @@ package struct RoomPublished: FactPayload {
         head.isPublic = isPublic
         rows.setHead(room.number, head)
         if isPublic {
-            rows.put(rows.keys.publicRoom(room.number), BareRow(roomID))
+            rows.put(rows.keys.publicRoom(room.number), BareRow(roomID.raw))
         } else {
             rows.delete(rows.keys.publicRoom(room.number))
         }

@@ -1,13 +1,13 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Changes what an account is opened by, all of it or nothing, and logs a device in by that where there is one.
 package struct ChangeFactors: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     package var changes: [FactorChange]
     package var device: AddDevice?
-    package init(of userID: String, _ changes: [FactorChange], device: AddDevice? = nil) {
+    package init(of userID: UserID, _ changes: [FactorChange], device: AddDevice? = nil) {
         self.userID = userID
         self.changes = changes
         self.device = device
@@ -31,7 +31,7 @@ package struct ChangeFactors: CommandPayload {
         device = try reader.bool() ? try AddDevice(from: &reader) : nil
     }
 
-    package var scopes: [String] { MembershipRow.scopes(ofDevicesOf: userID) }
+    package var scopes: [ByteString] { MembershipRow.scopes(ofDevicesOf: userID) }
     package var relieves: Bool { device == nil }
     /// All there is is written anew.
     package var bytesRecorded: Int { 4 << 10 }
@@ -43,13 +43,13 @@ package struct ChangeFactors: CommandPayload {
         try decider.withFactors(of: userID) { decider, key, stored in
             var factors = stored
             let linked = factors.identities
-            var gone: Set<String> = []
+            var gone: Set<DeviceID> = []
             for change in changes {
                 for password in factors.appPasswords
                 where change == .removeAppPassword(password.mac) {
                     gone.formUnion(password.devices)
                 }
-                if let refusal = change.apply(to: &factors, at: context.wallMilliseconds) {
+                if let refusal = change.apply(to: &factors, at: context.now) {
                     return .rejected(refusal)
                 }
             }
@@ -78,7 +78,7 @@ extension Decider {
     ///
     /// Rejects the command if the stored factors cannot be decrypted or decoded.
     mutating func withFactors(
-        of userID: String,
+        of userID: UserID,
         _ body: (inout Self, UserKey, Factors) throws -> Decision
     ) throws -> Decision {
         try withKey(userID) { decider, key in
@@ -93,7 +93,7 @@ extension Decider {
     }
 
     /// Returns the fact that replaces an account's factors.
-    mutating func store(_ factors: Factors, of userID: String, _ key: UserKey) -> Fact {
+    mutating func store(_ factors: Factors, of userID: UserID, _ key: UserKey) -> Fact {
         let sealed = seal(factors.withVersion(), .factors(userID), key)
         return .factorsSet(FactorsSet(userID: userID, sealed: sealed))
     }

@@ -1,4 +1,4 @@
-import MatrixModel
+package import MatrixModel
 import Primitives
 
 /// One thing that happens to an account's factors. Those that use one refuse it where it was used before.
@@ -18,14 +18,14 @@ package enum FactorChange: Sendable, Hashable {
     case addAppPassword(Factors.AppPassword)
     /// Logs out what it logged in.
     case removeAppPassword([UInt8])
-    case useAppPassword([UInt8], device: String)
+    case useAppPassword([UInt8], device: DeviceID)
     /// Adds a provider link. An administrator's rescue or reset removes it again if `byUser` is set.
     case link(ForeignIdentity, byUser: Bool)
     case unlink(ForeignIdentity)
     case approve(ExpiringName)
 
     /// Says why not, where it cannot be.
-    func apply(to factors: inout Factors, at now: UInt64) -> MatrixError? {
+    func apply(to factors: inout Factors, at now: WallTime) -> MatrixError? {
         let used = MatrixError.forbidden(
             "This credential has already been used or does not belong to this account"
         )

@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 
 /// What somebody shows beside their password, and what opens their account instead of it. All of an account is one
@@ -49,14 +50,13 @@ package struct Factors: Versioned {
         /// Rises with every use, unless it stays at 0.
         package var signCount: UInt32
         package var name: String
-        /// Milliseconds since 1970.
-        package var createdAt: UInt64
+        package var createdAt: WallTime
         package init(
             id: [UInt8],
             publicKey: [UInt8],
             signCount: UInt32,
             name: String,
-            createdAt: UInt64
+            createdAt: WallTime
         ) {
             self.id = id
             self.publicKey = publicKey
@@ -70,21 +70,20 @@ package struct Factors: Versioned {
     package struct AppPassword: Sendable, Hashable {
         package var mac: [UInt8]
         package var name: String
-        /// Milliseconds since 1970.
-        package var createdAt: UInt64
-        /// The same; 0 for never.
-        package var expiresAt: UInt64
+        package var createdAt: WallTime
+        /// `.zero` if the password never expires.
+        package var expiresAt: WallTime
         /// Devices that it logged in: they go with it.
-        package var devices: [String] = []
-        package init(mac: [UInt8], name: String, createdAt: UInt64, expiresAt: UInt64) {
+        package var devices: [DeviceID] = []
+        package init(mac: [UInt8], name: String, createdAt: WallTime, expiresAt: WallTime) {
             self.mac = mac
             self.name = name
             self.createdAt = createdAt
             self.expiresAt = expiresAt
         }
 
-        package func holds(at milliseconds: UInt64) -> Bool {
-            expiresAt == 0 || expiresAt > milliseconds
+        package func holds(at now: WallTime) -> Bool {
+            expiresAt == .zero || expiresAt > now
         }
     }
 
@@ -153,7 +152,7 @@ extension Factors.Passkey {
         publicKey = Array(try reader.blob())
         signCount = try reader.u32()
         name = try reader.string()
-        createdAt = try reader.varint()
+        createdAt = try reader.wallTime()
     }
 }
 
@@ -169,8 +168,8 @@ extension Factors.AppPassword {
     init(from reader: inout ByteReader) throws(DecodeError) {
         mac = Array(try reader.blob())
         name = try reader.string()
-        createdAt = try reader.varint()
-        expiresAt = try reader.varint()
+        createdAt = try reader.wallTime()
+        expiresAt = try reader.wallTime()
         devices = try reader.strings(limit: Command.itemsMax)
     }
 }

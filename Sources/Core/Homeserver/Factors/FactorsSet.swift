@@ -1,5 +1,6 @@
 package import Encryption
 import Keyspace
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -7,10 +8,10 @@ import Projections
 package struct FactorsSet: FactPayload {
     package static var kind: UInt8 { 68 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var sealed: [UInt8]
 
-    package init(userID: String, sealed: [UInt8]) {
+    package init(userID: UserID, sealed: [UInt8]) {
         self.userID = userID
         self.sealed = sealed
     }
@@ -33,17 +34,17 @@ package struct FactorsSet: FactPayload {
 }
 
 extension ItemBinding {
-    package static func factors(_ user: String) -> ItemBinding {
-        ItemBinding(user: user, kind: .credential, name: "factors")
+    package static func factors(_ user: UserID) -> ItemBinding {
+        ItemBinding(user: user.raw, kind: .credential, name: "factors")
     }
 }
 
 extension StateKeys {
-    func factors(_ user: String) -> RowKey<SealedRow> { RowKey(key(.factors).last(user)) }
+    func factors(_ user: UserID) -> RowKey<SealedRow> { RowKey(key(.factors).last(user)) }
 }
 
 extension StateReader {
-    package func sealedFactors(of user: String) throws -> [UInt8]? {
+    package func sealedFactors(of user: UserID) throws -> [UInt8]? {
         try self[keys.factors(user)]?.sealed
     }
 }

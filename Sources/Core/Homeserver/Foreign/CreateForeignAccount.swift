@@ -1,12 +1,12 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Makes an account that has no password: somebody whom another system knows opens it. Both at once, or nobody could.
 package struct CreateForeignAccount: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     package var identity: ForeignIdentity
     package var displayName: String?
-    package init(userID: String, for identity: ForeignIdentity, displayName: String?) {
+    package init(userID: UserID, for identity: ForeignIdentity, displayName: String?) {
         self.userID = userID
         self.identity = identity
         self.displayName = displayName
@@ -26,7 +26,7 @@ package struct CreateForeignAccount: CommandPayload {
         displayName = try reader.optionalString()
     }
 
-    package var scopes: [String] { [userID] }
+    package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(
         in decider: inout Decider,
@@ -42,8 +42,8 @@ package struct CreateForeignAccount: CommandPayload {
 
 /// Voids what somebody showed on the login page until now, in every browser. Their devices stay.
 package struct EndPageSessions: CommandPayload {
-    package var userID: String
-    package init(of userID: String) { self.userID = userID }
+    package var userID: UserID
+    package init(of userID: UserID) { self.userID = userID }
 
     package static var kind: UInt8 { 55 }
     package func encode(into writer: inout ByteWriter) { writer.string(userID) }
@@ -51,7 +51,7 @@ package struct EndPageSessions: CommandPayload {
         userID = try reader.string()
     }
 
-    package var scopes: [String] { [userID] }
+    package var scopes: [ByteString] { [ByteString(userID)] }
     package var relieves: Bool { true }
 
     package func decide(

@@ -1,5 +1,5 @@
 import Keyspace
-import MatrixModel
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -7,8 +7,8 @@ package import Projections
 /// are there, and that tells nobody else. The account itself (`Factors.identities`) has the last word: where it does
 /// not name them, this is what an attempt that failed half-way has left.
 package struct ForeignAccountRow: Row {
-    package var userID: String
-    package init(userID: String) { self.userID = userID }
+    package var userID: UserID
+    package init(userID: UserID) { self.userID = userID }
     package func encode(into writer: inout ByteWriter) { writer.string(userID) }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
@@ -22,7 +22,7 @@ extension StateKeys {
 }
 
 extension StateReader {
-    package func foreignAccount(_ name: String) throws -> String? {
+    package func foreignAccount(_ name: String) throws -> UserID? {
         try self[keys.foreignAccount(name)]?.userID
     }
 }
@@ -31,10 +31,10 @@ extension StateReader {
 package struct SetForeignAccount: CommandPayload {
     package var name: String
     /// Nil for nobody's.
-    package var userID: String?
+    package var userID: UserID?
     /// Whose it was when this was asked for: another browser may have been faster.
-    package var basis: String?
-    package init(_ name: String, userID: String?, basis: String?) {
+    package var basis: UserID?
+    package init(_ name: String, userID: UserID?, basis: UserID?) {
         self.name = name
         self.userID = userID
         self.basis = basis
@@ -54,7 +54,7 @@ package struct SetForeignAccount: CommandPayload {
         basis = try reader.optionalString()
     }
 
-    package var scopes: [String] { [name] }
+    package var scopes: [ByteString] { [ByteString(name)] }
 
     package func decide(
         in decider: inout Decider,
@@ -72,8 +72,8 @@ package struct ForeignAccountSet: FactPayload {
     package static var kind: UInt8 { 74 }
     package static var retention: Retention { .passing }
     package var name: String
-    package var userID: String?
-    package init(_ name: String, userID: String?) {
+    package var userID: UserID?
+    package init(_ name: String, userID: UserID?) {
         self.name = name
         self.userID = userID
     }

@@ -1,5 +1,5 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -29,11 +29,11 @@ package struct BackUpKeys: CommandPayload {
     /// Of one backup: a session for each device and week in each encrypted room.
     package static let countMax: UInt64 = 50_000
 
-    package var userID: String
+    package var userID: UserID
     package var version: UInt64
     /// Each once.
     package var keys: [Key]
-    package init(userID: String, version: UInt64, keys: [Key]) {
+    package init(userID: UserID, version: UInt64, keys: [Key]) {
         self.userID = userID
         self.version = version
         self.keys = keys
@@ -57,7 +57,7 @@ package struct BackUpKeys: CommandPayload {
         keys.reduce(Command.bytesAround) { $0 + 256 + ($1.row?.data.count ?? 0) }
     }
 
-    package var scopes: [String] { [SetKeyBackup.scope(of: userID)] }
+    package var scopes: [ByteString] { [SetKeyBackup.scope(of: userID)] }
     /// Takes keys out, and brings none.
     package var relieves: Bool { keys.allSatisfy { $0.row == nil } }
 
@@ -133,11 +133,11 @@ package struct BackUpKeys: CommandPayload {
 package struct KeysBackedUp: FactPayload {
     package static var kind: UInt8 { 55 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var version: UInt64
     package var keys: [BackUpKeys.Key]
 
-    package init(userID: String, version: UInt64, keys: [BackUpKeys.Key]) {
+    package init(userID: UserID, version: UInt64, keys: [BackUpKeys.Key]) {
         self.userID = userID
         self.version = version
         self.keys = keys

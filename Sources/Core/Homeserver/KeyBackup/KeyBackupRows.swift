@@ -1,19 +1,19 @@
 package import Encryption
 import Keyspace
-import MatrixModel
+package import MatrixModel
 package import Primitives
 package import Projections
 
 /// A backup of somebody's message keys, which their devices encrypt and the server cannot read. Its version is a
 /// number that grows, and that no other has.
 package struct KeyBackupRow: Row, Hashable {
-    package var algorithm: String
+    package var algorithm: ByteString
     /// A JSON object that means something to clients.
     package var authData: [UInt8]
     package var count: UInt64
     /// Grows with each change.
     package var changes: UInt64
-    package init(algorithm: String, authData: [UInt8], count: UInt64 = 0, changes: UInt64 = 0) {
+    package init(algorithm: ByteString, authData: [UInt8], count: UInt64 = 0, changes: UInt64 = 0) {
         self.algorithm = algorithm
         self.authData = authData
         self.count = count
@@ -35,16 +35,11 @@ package struct KeyBackupRow: Row, Hashable {
 
 /// Which key of a backup: the session that it opens, and the room where that was used.
 package struct BackedUpKeyID: Hashable, Sendable {
-    package var roomID: String
-    package var sessionID: String
-    package init(roomID: String, sessionID: String) {
+    package var roomID: RoomID
+    package var sessionID: ByteString
+    package init(roomID: RoomID, sessionID: ByteString) {
         self.roomID = roomID
         self.sessionID = sessionID
-    }
-
-    /// As rows tell them apart.
-    package static func == (a: BackedUpKeyID, b: BackedUpKeyID) -> Bool {
-        a.sessionID.sameBytes(as: b.sessionID) && a.roomID.sameBytes(as: b.roomID)
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -97,23 +92,23 @@ package struct BackedUpKeyRow: Row, Hashable {
 }
 
 extension StateKeys {
-    func keyBackup(_ user: String, _ version: UInt64) -> RowKey<KeyBackupRow> {
+    func keyBackup(_ user: UserID, _ version: UInt64) -> RowKey<KeyBackupRow> {
         RowKey(key(.keyBackup).text(user).u64(version))
     }
-    func keyBackups(_ user: String) -> RowPrefix<KeyBackupRow> {
+    func keyBackups(_ user: UserID) -> RowPrefix<KeyBackupRow> {
         RowPrefix(key(.keyBackup).text(user))
     }
     func backedUpKey(
-        _ user: String,
+        _ user: UserID,
         _ version: UInt64,
         _ id: BackedUpKeyID
     ) -> RowKey<BackedUpKeyRow> {
         RowKey(key(.backedUpKey).text(user).u64(version).text(id.roomID).last(id.sessionID))
     }
     func backedUpKeys(
-        _ user: String,
+        _ user: UserID,
         _ version: UInt64,
-        in room: String? = nil
+        in room: RoomID? = nil
     ) -> RowPrefix<BackedUpKeyRow> {
         let all = key(.backedUpKey).text(user).u64(version)
         return RowPrefix(room.map { all.text($0) } ?? all)
@@ -121,22 +116,22 @@ extension StateKeys {
 }
 
 extension ItemBinding {
-    package static func backedUpKey(_ user: String, _ id: BackedUpKeyID) -> ItemBinding {
+    package static func backedUpKey(_ user: UserID, _ id: BackedUpKeyID) -> ItemBinding {
         ItemBinding(
-            user: user,
+            user: user.raw,
             kind: .other,
-            name: "key\u{0}" + id.roomID + "\u{0}" + id.sessionID
+            name: "key\u{0}\(id.roomID)\u{0}\(id.sessionID)"
         )
     }
 }
 
 extension StateReader {
-    package func keyBackup(of user: String, _ version: UInt64) throws -> KeyBackupRow? {
+    package func keyBackup(of user: UserID, _ version: UInt64) throws -> KeyBackupRow? {
         try self[keys.keyBackup(user, version)]
     }
 
     /// Versions, the oldest first.
-    func keyBackups(of user: String) throws -> [UInt64] {
+    func keyBackups(of user: UserID) throws -> [UInt64] {
         var found: [UInt64] = []
         try scan(keys.keyBackups(user)) { key, _ in
             if let version = key.u64() { found.append(version) }
@@ -146,7 +141,7 @@ extension StateReader {
     }
 
     package func newestKeyBackup(
-        of user: String
+        of user: UserID
     ) throws -> (version: UInt64, row: KeyBackupRow)? {
         var found: (UInt64, KeyBackupRow)?
         try rows(keys.keyBackups(user), reverse: true) { key, row in
@@ -157,22 +152,24 @@ extension StateReader {
     }
 
     package func backedUpKey(
-        of user: String,
+        of user: UserID,
         _ version: UInt64,
         _ id: BackedUpKeyID
     ) throws -> BackedUpKeyRow? { try self[keys.backedUpKey(user, version, id)] }
 
     /// By room, of one room where it is named; those behind `last`. `body` returns false to stop.
     package func backedUpKeys(
-        of user: String,
+        of user: UserID,
         _ version: UInt64,
-        in room: String?,
+        in room: RoomID?,
         after last: BackedUpKeyID? = nil,
         _ body: (BackedUpKeyID, BackedUpKeyRow) throws -> Bool
     ) throws {
         let first = last.map { keys.backedUpKey(user, version, $0) }
         try rows(keys.backedUpKeys(user, version, in: room), from: first) { key, row in
-            guard let place = room ?? key.text(), let session = key.last() else { return false }
+            guard let place = room ?? key.text(as: RoomID.self),
+                let session = key.last(as: ByteString.self)
+            else { return false }
             let id = BackedUpKeyID(roomID: place, sessionID: session)
             return try id == last || body(id, row)
         }

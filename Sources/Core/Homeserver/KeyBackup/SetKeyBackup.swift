@@ -7,13 +7,13 @@ package struct SetKeyBackup: CommandPayload {
     /// Those that are there: clients delete the one before.
     package static let countMax = 20
 
-    package var userID: String
+    package var userID: UserID
     /// 0: a new one.
     package var version: UInt64
-    package var algorithm: String
+    package var algorithm: ByteString
     /// A JSON object; empty to delete the backup with all its keys.
     package var authData: [UInt8]
-    package init(userID: String, version: UInt64, algorithm: String, authData: [UInt8]) {
+    package init(userID: UserID, version: UInt64, algorithm: ByteString, authData: [UInt8]) {
         self.userID = userID
         self.version = version
         self.algorithm = algorithm
@@ -39,9 +39,9 @@ package struct SetKeyBackup: CommandPayload {
     package var bytesRecorded: Int { authData.count + Command.bytesAround }
     package var relieves: Bool { authData.isEmpty }
 
-    static func scope(of user: String) -> String { user + "\u{0}backup" }
+    static func scope(of user: UserID) -> ByteString { "\(user)\u{0}backup" }
     /// The account must not end meanwhile.
-    package var scopes: [String] { [userID, Self.scope(of: userID)] }
+    package var scopes: [ByteString] { [ByteString(userID), Self.scope(of: userID)] }
 
     /// Answers with the version.
     package func decide(
@@ -68,7 +68,7 @@ package struct SetKeyBackup: CommandPayload {
         }
         // After a restore no number comes again, which a client may remember from what is lost.
         let newest = try decider.rows.newestKeyBackup(of: userID)?.version ?? 0
-        let number = isNew ? max(context.recordMilliseconds, newest + 1) : version
+        let number = isNew ? max(context.recordTime.milliseconds, newest + 1) : version
         let fact = KeyBackupSet(
             userID: userID,
             version: number,
@@ -87,13 +87,13 @@ extension MatrixError {
 package struct KeyBackupSet: FactPayload {
     package static var kind: UInt8 { 54 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var version: UInt64
-    package var algorithm: String
+    package var algorithm: ByteString
     /// Empty: it was deleted.
     package var authData: [UInt8]
 
-    package init(userID: String, version: UInt64, algorithm: String, authData: [UInt8]) {
+    package init(userID: UserID, version: UInt64, algorithm: ByteString, authData: [UInt8]) {
         self.userID = userID
         self.version = version
         self.algorithm = algorithm
@@ -101,7 +101,7 @@ package struct KeyBackupSet: FactPayload {
     }
 
     /// It is deleted.
-    init(withoutVersion version: UInt64, of userID: String) {
+    init(withoutVersion version: UInt64, of userID: UserID) {
         self.init(userID: userID, version: version, algorithm: "", authData: [])
     }
 

@@ -25,7 +25,7 @@ package struct CreateKeys: CommandPayload {
     }
 
     package static var isRemembered: Bool { false }
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
     package var relieves: Bool { true }
 
     package func decide(

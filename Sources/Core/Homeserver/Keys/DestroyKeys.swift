@@ -19,7 +19,7 @@ package struct DestroyKeys: CommandPayload {
     }
 
     package static var isRemembered: Bool { false }
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
     package var relieves: Bool { true }
 
     package func decide(

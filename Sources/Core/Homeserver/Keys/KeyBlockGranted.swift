@@ -32,7 +32,7 @@ package struct KeyBlockGranted: PartitionMessage {
         rows.note(.keyBlock)
     }
 
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     package func receive(
         in decider: inout Decider,

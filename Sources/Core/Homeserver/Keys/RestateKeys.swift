@@ -33,7 +33,7 @@ package struct RestateKeys: CommandPayload {
     }
 
     package static var isRemembered: Bool { false }
-    package var scopes: [String] { ["keys restated"] }
+    package var scopes: [ByteString] { ["keys restated"] }
     package var relieves: Bool { true }
 
     package func decide(

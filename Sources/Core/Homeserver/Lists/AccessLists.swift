@@ -105,10 +105,9 @@ package struct ListTrial: Row, Hashable {
     package var list: AccessList
     /// The author's.
     package var role: Role
-    /// Milliseconds since 1970.
-    package var endsAt: UInt64
+    package var endsAt: WallTime
 
-    package init(_ list: AccessList, by role: Role, endsAt: UInt64) {
+    package init(_ list: AccessList, by role: Role, endsAt: WallTime) {
         self.list = list
         self.role = role
         self.endsAt = endsAt
@@ -123,7 +122,7 @@ package struct ListTrial: Row, Hashable {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         list = try AccessList(from: &reader)
         role = try Role(from: &reader)
-        endsAt = try reader.varint()
+        endsAt = try reader.wallTime()
     }
 }
 
@@ -144,7 +143,7 @@ package struct AccessLists: Sendable {
         settled.first { $0.scope == scope } ?? AccessList(scope)
     }
 
-    package func trial(at now: UInt64) -> ListTrial? {
+    package func trial(at now: WallTime) -> ListTrial? {
         trial.flatMap { $0.endsAt > now ? $0 : nil }
     }
 
@@ -154,7 +153,7 @@ package struct AccessLists: Sendable {
         _ address: Network,
         as role: Role?,
         at listener: Listener,
-        now: UInt64
+        now: WallTime
     ) -> ListScope? {
         let tried = trial(at: now)?.list
         if let tried, tried.refuses(address, role, listener) { return tried.scope }
@@ -174,6 +173,7 @@ extension StateKeys {
 extension StateReader {
     /// Of the control plane.
     package func accessLists() throws -> AccessLists {
-        AccessLists(try named(keys.accessLists).map(\.row), trial: try self[keys.listTrial])
+        let settled = try named(keys.accessLists, as: ByteString.self).map(\.row)
+        return AccessLists(settled, trial: try self[keys.listTrial])
     }
 }

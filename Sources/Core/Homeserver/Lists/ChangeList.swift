@@ -12,7 +12,7 @@ package struct Origin: Sendable, Hashable {
         self.address = address
     }
 
-    fileprivate func passes(_ lists: AccessLists, now: UInt64) -> Bool {
+    fileprivate func passes(_ lists: AccessLists, now: WallTime) -> Bool {
         lists.refusing(address, as: role, at: .admin, now: now) == nil
     }
 
@@ -77,7 +77,7 @@ package struct ChangeList: CommandPayload {
         author = try reader.bool() ? try Origin(from: &reader) : nil
     }
 
-    package var scopes: [String] { ["lists"] }
+    package var scopes: [ByteString] { ["lists"] }
     /// It may be what keeps out who fills the disk.
     package var relieves: Bool { true }
 
@@ -98,15 +98,19 @@ package struct ChangeList: CommandPayload {
         let lists = try decider.rows.accessLists()
         let (before, after) = (lists[scope], edited(lists[scope]))
         let holds =
-            trial(of: after, among: lists, now: 0) == nil
+            trial(of: after, among: lists, now: .zero) == nil
             ? "permanent" : "pending confirmation"
         return before.change(to: after) + [AuditDetail("state", holds)]
     }
 
     /// Nil where its author still gets in.
-    private func trial(of list: AccessList, among lists: AccessLists, now: UInt64) -> ListTrial? {
+    private func trial(of list: AccessList, among lists: AccessLists, now: WallTime) -> ListTrial? {
         guard let author else { return nil }
-        let trial = ListTrial(list, by: author.role, endsAt: now + ListTrial.milliseconds)
+        let trial = ListTrial(
+            list,
+            by: author.role,
+            endsAt: now.adding(milliseconds: ListTrial.milliseconds)
+        )
         return author.passes(AccessLists(lists.settled, trial: trial), now: now) ? nil : trial
     }
 
@@ -140,7 +144,7 @@ package struct ChangeList: CommandPayload {
                 )
             )
         }
-        if let trial = trial(of: list, among: lists, now: context.wallMilliseconds) {
+        if let trial = trial(of: list, among: lists, now: context.now) {
             return .append([.listTrialSet(ListTrialSet(trial))], Self.onTrial)
         }
         return .append([.accessListSet(AccessListSet(list))], .done)
@@ -159,7 +163,7 @@ package struct ConfirmList: CommandPayload {
         origin = try Origin(from: &reader)
     }
 
-    package var scopes: [String] { ["lists"] }
+    package var scopes: [ByteString] { ["lists"] }
     package var relieves: Bool { true }
 
     package func decide(
@@ -167,7 +171,7 @@ package struct ConfirmList: CommandPayload {
         _ context: DecisionContext
     ) throws -> Decision {
         let lists = try decider.rows.accessLists()
-        guard let trial = lists.trial(at: context.wallMilliseconds) else {
+        guard let trial = lists.trial(at: context.now) else {
             return .rejected(
                 .notFound(
                     """
@@ -178,7 +182,7 @@ package struct ConfirmList: CommandPayload {
             )
         }
         // The request may have been let in a moment before the trial began.
-        guard origin.role == trial.role, origin.passes(lists, now: context.wallMilliseconds) else {
+        guard origin.role == trial.role, origin.passes(lists, now: context.now) else {
             return .rejected(
                 .forbidden(
                     """

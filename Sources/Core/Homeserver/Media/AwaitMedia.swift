@@ -1,4 +1,4 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Gives a file an ID before it is uploaded.
@@ -6,11 +6,10 @@ package struct AwaitMedia: CommandPayload {
     /// Of one user, at a time.
     package static let perUserMax = 100
 
-    package var userID: String
+    package var userID: UserID
     package var mediaID: String
-    /// Milliseconds since 1970.
-    package var until: UInt64
-    package init(userID: String, mediaID: String, until: UInt64) {
+    package var until: WallTime
+    package init(userID: UserID, mediaID: String, until: WallTime) {
         self.userID = userID
         self.mediaID = mediaID
         self.until = until
@@ -27,11 +26,11 @@ package struct AwaitMedia: CommandPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         mediaID = try reader.string()
-        until = try reader.varint()
+        until = try reader.wallTime()
     }
 
-    static func scope(of user: String) -> String { user + "\u{0}media" }
-    package var scopes: [String] { [Self.scope(of: userID)] }
+    static func scope(of user: UserID) -> ByteString { "\(user)\u{0}media" }
+    package var scopes: [ByteString] { [Self.scope(of: userID)] }
 
     package func decide(
         in decider: inout Decider,
@@ -39,12 +38,14 @@ package struct AwaitMedia: CommandPayload {
     ) throws -> Decision {
         try decider.withKey(userID) { decider, _ in
             let awaited = try decider.rows.mediaTally(of: userID).awaited
-            let now = context.wallMilliseconds
+            let now = context.now
             let expired = awaited.filter { $0.until <= now }
             guard awaited.count - expired.count < Self.perUserMax else {
                 let first = awaited.filter { $0.until > now }.map(\.until).min() ?? now
                 return .rejected(
-                    .limitExceeded(retryAfterMilliseconds: Int64(clamping: first - now))
+                    .limitExceeded(
+                        retryAfterMilliseconds: Int64(clamping: first.milliseconds(since: now))
+                    )
                 )
             }
             let fact = MediaAwaited(

@@ -1,4 +1,5 @@
 package import Encryption
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -6,19 +7,18 @@ import Projections
 package struct MediaAwaited: FactPayload {
     package static var kind: UInt8 { 110 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var mediaID: String
-    package var createdAt: UInt64
-    /// Milliseconds since 1970.
-    package var until: UInt64
+    package var createdAt: WallTime
+    package var until: WallTime
     /// IDs of the same user that nothing came for in time.
     package var expired: [String]
 
     package init(
-        userID: String,
+        userID: UserID,
         mediaID: String,
-        createdAt: UInt64,
-        until: UInt64,
+        createdAt: WallTime,
+        until: WallTime,
         expired: [String]
     ) {
         self.userID = userID
@@ -39,8 +39,8 @@ package struct MediaAwaited: FactPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         mediaID = try reader.string()
-        createdAt = try reader.varint()
-        until = try reader.varint()
+        createdAt = try reader.wallTime()
+        until = try reader.wallTime()
         expired = try reader.strings(limit: AwaitMedia.perUserMax)
     }
 
@@ -59,17 +59,17 @@ package struct MediaAwaited: FactPayload {
 package struct MediaStored: FactPayload {
     package static var kind: UInt8 { 111 }
     package static var retention: Retention { .kept }
-    package var userID: String
+    package var userID: UserID
     package var mediaID: String
-    package var storedAt: UInt64
+    package var storedAt: WallTime
     package var blob: Digest
     package var size: UInt64
     package var sealed: [UInt8]
 
     package init(
-        userID: String,
+        userID: UserID,
         mediaID: String,
-        storedAt: UInt64,
+        storedAt: WallTime,
         blob: Digest,
         size: UInt64,
         sealed: [UInt8]
@@ -94,7 +94,7 @@ package struct MediaStored: FactPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         mediaID = try reader.string()
-        storedAt = try reader.varint()
+        storedAt = try reader.wallTime()
         blob = Digest(try reader.raw(Digest.count))
         size = try reader.varint()
         sealed = Array(try reader.blob())
@@ -119,10 +119,10 @@ package struct MediaStored: FactPayload {
 package struct MediaRemoved: FactPayload {
     package static var kind: UInt8 { 112 }
     package static var retention: Retention { .kept }
-    package var userID: String
+    package var userID: UserID
     package var mediaIDs: [String]
 
-    package init(userID: String, mediaIDs: [String]) {
+    package init(userID: UserID, mediaIDs: [String]) {
         self.userID = userID
         self.mediaIDs = mediaIDs
     }

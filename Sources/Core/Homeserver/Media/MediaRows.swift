@@ -1,24 +1,25 @@
 package import Encryption
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
 /// A file that somebody uploaded, or is about to.
 package struct MediaRow: Row {
     package enum Content: Sendable, Hashable {
-        /// Milliseconds since 1970: after that it will never come.
-        case awaited(until: UInt64)
+        /// The media ID is reserved, and the upload must arrive before `until`.
+        case awaited(until: WallTime)
         case stored(StoredMedia)
     }
 
-    package var userID: String
-    /// Milliseconds since 1970.
-    package var createdAt: UInt64
+    package var userID: UserID
+    package var createdAt: WallTime
     /// Nobody gets it until somebody says otherwise.
     package var isQuarantined: Bool
     package var content: Content
 
-    package init(userID: String, createdAt: UInt64, isQuarantined: Bool = false, content: Content) {
+    package init(userID: UserID, createdAt: WallTime, isQuarantined: Bool = false, content: Content)
+    {
         self.userID = userID
         self.createdAt = createdAt
         self.isQuarantined = isQuarantined
@@ -41,11 +42,11 @@ package struct MediaRow: Row {
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
-        createdAt = try reader.varint()
+        createdAt = try reader.wallTime()
         isQuarantined = try reader.bool()
         content =
             try reader.bool()
-            ? .stored(try StoredMedia(from: &reader)) : .awaited(until: try reader.varint())
+            ? .stored(try StoredMedia(from: &reader)) : .awaited(until: try reader.wallTime())
     }
 }
 
@@ -113,8 +114,8 @@ package struct MediaDetails: Versioned {
 package struct MediaTallyRow: Row {
     package struct Awaited: Sendable, Hashable {
         package var mediaID: String
-        package var until: UInt64
-        package init(mediaID: String, until: UInt64) {
+        package var until: WallTime
+        package init(mediaID: String, until: WallTime) {
             self.mediaID = mediaID
             self.until = until
         }
@@ -141,7 +142,7 @@ package struct MediaTallyRow: Row {
         files = try reader.varint()
         bytes = try reader.varint()
         awaited = try reader.list(limit: EntryBody.factsMax) { reader throws(DecodeError) in
-            Awaited(mediaID: try reader.string(), until: try reader.varint())
+            Awaited(mediaID: try reader.string(), until: try reader.wallTime())
         }
     }
 }
@@ -164,13 +165,13 @@ package struct BlobNoteRow: Row {
 
 extension StateKeys {
     func media(_ id: String) -> RowKey<MediaRow> { RowKey(key(.media).last(id)) }
-    func mediaOfUser(_ user: String, _ id: String) -> RowKey<BareRow> {
+    func mediaOfUser(_ user: UserID, _ id: String) -> RowKey<BareRow> {
         RowKey(key(.mediaOfUser).text(user).last(id))
     }
-    func mediaOfUser(_ user: String) -> RowPrefix<BareRow> {
+    func mediaOfUser(_ user: UserID) -> RowPrefix<BareRow> {
         RowPrefix(key(.mediaOfUser).text(user))
     }
-    func mediaTally(_ user: String) -> RowKey<MediaTallyRow> {
+    func mediaTally(_ user: UserID) -> RowKey<MediaTallyRow> {
         RowKey(key(.mediaTally).last(user))
     }
     var mediaTallies: RowPrefix<MediaTallyRow> { RowPrefix(key(.mediaTally)) }
@@ -184,8 +185,8 @@ extension StateKeys {
 }
 
 extension ItemBinding {
-    package static func media(_ user: String, _ id: String) -> ItemBinding {
-        ItemBinding(user: user, kind: .media, name: id)
+    package static func media(_ user: UserID, _ id: String) -> ItemBinding {
+        ItemBinding(user: user.raw, kind: .media, name: id)
     }
 }
 
@@ -200,17 +201,17 @@ package struct BlobNote: Sendable, Hashable {
 extension StateReader {
     package func media(_ id: String) throws -> MediaRow? { try self[keys.media(id)] }
 
-    package func mediaTally(of user: String) throws -> MediaTallyRow {
+    package func mediaTally(of user: UserID) throws -> MediaTallyRow {
         try self[keys.mediaTally(user)] ?? MediaTallyRow()
     }
 
     /// Whoever has uploaded anything that is still there, or is about to.
-    package func mediaTallies() throws -> [(name: String, row: MediaTallyRow)] {
+    package func mediaTallies() throws -> [(name: UserID, row: MediaTallyRow)] {
         try named(keys.mediaTallies)
     }
 
     /// IDs of a user's files, some at a time.
-    package func mediaIDs(of user: String, after id: String = "", limit: Int) throws -> [String] {
+    package func mediaIDs(of user: UserID, after id: String = "", limit: Int) throws -> [String] {
         var found: [String] = []
         try rows(keys.mediaOfUser(user), from: keys.mediaOfUser(user, id)) { key, _ in
             if let next = key.last(), next != id { found.append(next) }

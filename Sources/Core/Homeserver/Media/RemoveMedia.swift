@@ -1,13 +1,13 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Removes files of one user, everywhere and for good.
 package struct RemoveMedia: CommandPayload {
     package static let countMax = 500
 
-    package var userID: String
+    package var userID: UserID
     package var mediaIDs: [String]
-    package init(userID: String, mediaIDs: [String]) {
+    package init(userID: UserID, mediaIDs: [String]) {
         self.userID = userID
         self.mediaIDs = mediaIDs
     }
@@ -24,7 +24,7 @@ package struct RemoveMedia: CommandPayload {
         mediaIDs = try reader.strings(limit: Self.countMax)
     }
 
-    package var scopes: [String] { [AwaitMedia.scope(of: userID)] }
+    package var scopes: [ByteString] { [AwaitMedia.scope(of: userID)] }
     package var relieves: Bool { true }
     package static var isUrgent: Bool { true }
 
@@ -59,7 +59,7 @@ package struct QuarantineMedia: CommandPayload {
         isQuarantined = try reader.bool()
     }
 
-    package var scopes: [String] { ["media " + mediaID] }
+    package var scopes: [ByteString] { ["media \(mediaID)"] }
     package var relieves: Bool { true }
 
     package func decide(

@@ -4,7 +4,7 @@ package import Primitives
 
 /// Records a file that was uploaded, once its ciphertext is on the disks of a majority.
 package struct StoreMedia: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     package var mediaID: String
     /// The ID was given out before: only its owner may use it, in time and once.
     package var isAwaited: Bool
@@ -12,7 +12,7 @@ package struct StoreMedia: CommandPayload {
     package var size: UInt64
     package var details: MediaDetails
     package init(
-        userID: String,
+        userID: UserID,
         mediaID: String,
         isAwaited: Bool,
         blob: Digest,
@@ -47,14 +47,14 @@ package struct StoreMedia: CommandPayload {
         details = try MediaDetails(from: &reader)
     }
 
-    package var scopes: [String] { [AwaitMedia.scope(of: userID)] }
+    package var scopes: [ByteString] { [AwaitMedia.scope(of: userID)] }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
         try decider.withKey(userID) { decider, key in
-            let now = context.wallMilliseconds
+            let now = context.now
             let row = try decider.rows.media(mediaID)
             if let refusal = Self.refusal(of: userID, row, isAwaited: isAwaited, at: now) {
                 return .rejected(refusal)
@@ -83,10 +83,10 @@ package struct StoreMedia: CommandPayload {
 
     /// Why a user may not upload a file under an ID; asked before the upload, too.
     package static func refusal(
-        of userID: String,
+        of userID: UserID,
         _ row: MediaRow?,
         isAwaited: Bool,
-        at now: UInt64
+        at now: WallTime
     ) -> MatrixError? {
         guard let row else { return isAwaited ? .noMedia : nil }
         guard isAwaited, row.userID == userID else {

@@ -1,4 +1,4 @@
-import MatrixModel
+package import MatrixModel
 import MatrixRules
 package import Primitives
 
@@ -6,11 +6,11 @@ package import Primitives
 package struct DepartureAsked: PartitionMessage {
     package static var kind: UInt8 { 65 }
     package static var retention: Retention { .kept }
-    package var userID: String
-    package var roomID: String
+    package var userID: UserID
+    package var roomID: RoomID
     package var userKeyID: UInt64
 
-    package init(userID: String, roomID: String, userKeyID: UInt64) {
+    package init(userID: UserID, roomID: RoomID, userKeyID: UInt64) {
         self.userID = userID
         self.roomID = roomID
         self.userKeyID = userKeyID
@@ -35,14 +35,14 @@ package struct DepartureAsked: PartitionMessage {
         // The room's leader turns it into an event before it is recorded.
     }
 
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     package func receive(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Reception {
         guard var head = try decider.head(roomID, members: [userID]) else { return .replaced([]) }
-        switch head.membership(of: UserID(trusted: userID)) {
+        switch head.membership(of: userID) {
         case .leave, .ban: return .replaced([])
         case .join, .invite, .knock: break
         }

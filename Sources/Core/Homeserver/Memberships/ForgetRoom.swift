@@ -1,11 +1,11 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Takes a room that the user is not in out of their sight.
 package struct ForgetRoom: CommandPayload {
-    package var userID: String
-    package var roomID: String
-    package init(userID: String, roomID: String) {
+    package var userID: UserID
+    package var roomID: RoomID
+    package init(userID: UserID, roomID: RoomID) {
         self.userID = userID
         self.roomID = roomID
     }
@@ -22,7 +22,7 @@ package struct ForgetRoom: CommandPayload {
         roomID = try reader.string()
     }
 
-    package var scopes: [String] { [userID, MembershipRow.scope(of: userID)] }
+    package var scopes: [ByteString] { [ByteString(userID), MembershipRow.scope(of: userID)] }
     package var relieves: Bool { true }
 
     package func decide(

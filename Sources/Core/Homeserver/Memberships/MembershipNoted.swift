@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -5,22 +6,22 @@ import Projections
 package struct MembershipNoted: PartitionMessage {
     package static var kind: UInt8 { 39 }
     package static var retention: Retention { .kept }
-    package var userID: String
-    package var roomID: String
+    package var userID: UserID
+    package var roomID: RoomID
     package var membership: String
-    package var eventID: String
-    package var sender: String
+    package var eventID: EventID
+    package var sender: UserID
     package var roomPartition: UInt16
     package var position: UInt64
     package var strippedState: [StoredEvent]
     package var directTo: Bool
 
     package init(
-        userID: String,
-        roomID: String,
+        userID: UserID,
+        roomID: RoomID,
         membership: String,
-        eventID: String,
-        sender: String,
+        eventID: EventID,
+        sender: UserID,
         roomPartition: UInt16,
         position: UInt64,
         strippedState: [StoredEvent],
@@ -93,8 +94,8 @@ package struct MembershipNoted: PartitionMessage {
 
     /// It says what is so by now, whatever was known before. A new name comes back from every room that shows
     /// it: were these notes to go one after another, each would wait for a sync of the disk.
-    package var scopes: [String] { [] }
-    package var scopesChanged: [String] { [MembershipRow.scope(of: userID)] }
+    package var scopes: [ByteString] { [] }
+    package var scopesChanged: [ByteString] { [MembershipRow.scope(of: userID)] }
 
     package func receive(
         in decider: inout Decider,
@@ -109,7 +110,7 @@ package struct MembershipNoted: PartitionMessage {
         let changed = try decider.rows.counter(decider.rows.keys.keyNews(userID, of: userID))
         let isRecent = changed > 0 && context.nextIndex.raw - changed < Self.soon
         // Something of the account is under way: its devices, maybe.
-        guard isRecent || decider.busy[userID] != nil else { return .recorded }
+        guard isRecent || decider.busy[ByteString(userID)] != nil else { return .recorded }
         let news = DeviceListChanged(userID: userID, roomID: roomID)
         return .replaced([.membershipNoted(self), news.queued(for: PartitionID(roomPartition))])
     }

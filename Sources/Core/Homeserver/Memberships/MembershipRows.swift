@@ -1,4 +1,5 @@
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -12,8 +13,8 @@ package struct MembershipRow: Row {
     package var membership: String
     /// The membership before this one; empty for none.
     package var previous: String
-    package var eventID: String
-    package var sender: String
+    package var eventID: EventID
+    package var sender: UserID
     package var roomPartition: PartitionID
     package var position: StreamPosition
     package var isForgotten: Bool
@@ -26,8 +27,8 @@ package struct MembershipRow: Row {
         entered: LogIndex,
         membership: String,
         previous: String,
-        eventID: String,
-        sender: String,
+        eventID: EventID,
+        sender: UserID,
         roomPartition: PartitionID,
         position: StreamPosition,
         isForgotten: Bool,
@@ -78,25 +79,25 @@ package struct MembershipRow: Row {
     }
 
     /// Of commands that read which rooms a user is in.
-    static func scope(of userID: String) -> String { "rooms of " + userID }
+    static func scope(of userID: UserID) -> ByteString { "rooms of \(userID)" }
 }
 
 extension StateKeys {
-    package func membership(_ user: String, _ room: String) -> RowKey<MembershipRow> {
+    package func membership(_ user: UserID, _ room: RoomID) -> RowKey<MembershipRow> {
         RowKey(key(.membership).text(user).last(room))
     }
-    package func memberships(_ user: String) -> RowPrefix<MembershipRow> {
+    package func memberships(_ user: UserID) -> RowPrefix<MembershipRow> {
         RowPrefix(key(.membership).text(user))
     }
 }
 
 extension StateReader {
-    package func membership(_ user: String, _ roomID: String) throws -> MembershipRow? {
+    package func membership(_ user: UserID, _ roomID: RoomID) throws -> MembershipRow? {
         try self[keys.membership(user, roomID)]
     }
 
     /// In the order of room IDs.
-    package func memberships(_ user: String) throws -> [(roomID: String, row: MembershipRow)] {
-        try named(keys.memberships(user)).map { ($0.name, $0.row) }
+    package func memberships(_ user: UserID) throws -> [(roomID: RoomID, row: MembershipRow)] {
+        try named(keys.memberships(user), as: RoomID.self).map { ($0.name, $0.row) }
     }
 }

@@ -1,13 +1,14 @@
+package import MatrixModel
 package import Primitives
 
 /// The user forgot a room they are not in.
 package struct RoomForgotten: FactPayload {
     package static var kind: UInt8 { 40 }
     package static var retention: Retention { .kept }
-    package var userID: String
-    package var roomID: String
+    package var userID: UserID
+    package var roomID: RoomID
 
-    package init(userID: String, roomID: String) {
+    package init(userID: UserID, roomID: RoomID) {
         self.userID = userID
         self.roomID = roomID
     }

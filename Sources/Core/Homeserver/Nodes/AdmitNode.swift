@@ -30,7 +30,7 @@ package struct AdmitNode: CommandPayload {
         address = try reader.string()
     }
 
-    package var scopes: [String] { ["nodes"] }
+    package var scopes: [ByteString] { ["nodes"] }
     package var relieves: Bool { true }
 
     package func decide(
@@ -46,7 +46,7 @@ package struct AdmitNode: CommandPayload {
         }
         let token = try decider.rows.joinTokens().first { $0.token.hash == tokenHash }
         guard decider.partition == .control, !key.isEmpty, let (name, found) = token,
-            found.expiresAt > context.wallMilliseconds
+            found.expiresAt > context.now
         else {
             return .rejected(
                 .forbidden(

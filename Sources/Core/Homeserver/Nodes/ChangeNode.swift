@@ -48,7 +48,7 @@ package struct ChangeNode: CommandPayload {
         }
     }
 
-    package var scopes: [String] { ["nodes"] }
+    package var scopes: [ByteString] { ["nodes"] }
     package var relieves: Bool { true }
 
     package func decide(

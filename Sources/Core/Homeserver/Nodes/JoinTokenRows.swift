@@ -6,10 +6,9 @@ package import Projections
 package struct JoinToken: Hashable, Sendable {
     /// SHA-256 of the secret, which is nowhere here.
     package var hash: [UInt8]
-    /// Milliseconds since 1970.
-    package var expiresAt: UInt64
+    package var expiresAt: WallTime
 
-    package init(hash: [UInt8], expiresAt: UInt64) {
+    package init(hash: [UInt8], expiresAt: WallTime) {
         self.hash = hash
         self.expiresAt = expiresAt
     }
@@ -21,7 +20,7 @@ package struct JoinToken: Hashable, Sendable {
 
     init(from reader: inout ByteReader) throws(DecodeError) {
         hash = Array(try reader.blob())
-        expiresAt = try reader.varint()
+        expiresAt = try reader.wallTime()
     }
 }
 

@@ -29,7 +29,7 @@ package struct SetJoinToken: CommandPayload {
         self.init(name: fact.name, token: fact.token)
     }
 
-    package var scopes: [String] { ["nodes"] }
+    package var scopes: [ByteString] { ["nodes"] }
     package var relieves: Bool { token == nil }
 
     package func decide(
@@ -51,7 +51,7 @@ package struct SetJoinToken: CommandPayload {
                 )
             )
         }
-        guard token.expiresAt <= context.wallMilliseconds + Self.lifetimeMax else {
+        guard token.expiresAt <= context.now.adding(milliseconds: Self.lifetimeMax) else {
             return .rejected(.invalidParam("A join token may be valid for at most two days"))
         }
         let isTaken = try decider.rows.nodes().contains {
@@ -65,7 +65,7 @@ package struct SetJoinToken: CommandPayload {
             )
         }
         let others = tokens.filter { $0.name != name }
-        let expired = others.filter { $0.token.expiresAt <= context.wallMilliseconds }
+        let expired = others.filter { $0.token.expiresAt <= context.now }
         guard others.count - expired.count < Self.openMax else {
             return .rejected(.limitReached("Too many unused join tokens exist. Revoke one first."))
         }

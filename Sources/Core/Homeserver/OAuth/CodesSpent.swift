@@ -1,14 +1,15 @@
+package import MatrixModel
 package import Primitives
 
 /// The authorization codes that a user's devices have logged in by, and that would still hold.
 package struct CodesSpent: FactPayload {
     package static var kind: UInt8 { 67 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     /// The latest last.
     package var codes: [ExpiringName]
 
-    package init(userID: String, codes: [ExpiringName]) {
+    package init(userID: UserID, codes: [ExpiringName]) {
         self.userID = userID
         self.codes = codes
     }

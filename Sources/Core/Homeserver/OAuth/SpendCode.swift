@@ -31,13 +31,13 @@ package struct SpendCode: CommandPayload {
         device = try AddDevice(from: &reader)
     }
 
-    package var scopes: [String] { device.scopes }
+    package var scopes: [ByteString] { device.scopes }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        let now = context.wallMilliseconds
+        let now = context.now
         let spent = try decider.rows.spentCodes(of: device.userID).alive(at: now)
         guard code.expiresAt > now, !spent.contains(code.name),
             try decider.passwordVersion(of: device.userID) == passwordVersion

@@ -1,15 +1,16 @@
 import Keyspace
+package import MatrixModel
 import Projections
 
 extension StateKeys {
-    func spentCodes(_ user: String) -> RowKey<ExpiringNamesRow> {
+    func spentCodes(_ user: UserID) -> RowKey<ExpiringNamesRow> {
         RowKey(key(.spentCodes).last(user))
     }
 }
 
 extension StateReader {
     /// Expired ones may be among them.
-    package func spentCodes(of user: String) throws -> [ExpiringName] {
+    package func spentCodes(of user: UserID) throws -> [ExpiringName] {
         try self[keys.spentCodes(user)]?.names ?? []
     }
 }

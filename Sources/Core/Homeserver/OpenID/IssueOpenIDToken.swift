@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 
 /// Keeps a new OpenID token of a user, and forgets what has expired: the user's own, and those of a
@@ -9,10 +10,10 @@ package struct IssueOpenIDToken: CommandPayload {
     /// Each new token adds one user's row at most, so a few looked at are enough.
     private static let othersLookedAt = 16
 
-    package var userID: String
+    package var userID: UserID
     /// Its MAC.
     package var token: ExpiringName
-    package init(userID: String, token: ExpiringName) {
+    package init(userID: UserID, token: ExpiringName) {
         self.userID = userID
         self.token = token
     }
@@ -30,14 +31,14 @@ package struct IssueOpenIDToken: CommandPayload {
     }
 
     /// One for all users, since it changes rows of others.
-    static let scope = "OpenID tokens"
-    package var scopes: [String] { [Self.scope] }
+    static let scope: ByteString = "OpenID tokens"
+    package var scopes: [ByteString] { [Self.scope] }
 
     package func decide(
         in decider: inout Decider,
         _ context: DecisionContext
     ) throws -> Decision {
-        let now = context.wallMilliseconds
+        let now = context.now
         let alive = try decider.rows.openIDTokens(of: userID).alive(at: now)
         let tokens = alive.suffix(Self.perUserMax - 1) + [token]
         let expired = try decider.rows.usersOfExpiredOpenIDTokens(

@@ -1,14 +1,15 @@
+package import MatrixModel
 package import Primitives
 
 /// The OpenID tokens that a user has from here on; none forgets the user's row.
 package struct OpenIDTokensSet: FactPayload {
     package static var kind: UInt8 { 43 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     /// The newest last.
     package var tokens: [ExpiringName]
 
-    package init(userID: String, tokens: [ExpiringName]) {
+    package init(userID: UserID, tokens: [ExpiringName]) {
         self.userID = userID
         self.tokens = tokens
     }

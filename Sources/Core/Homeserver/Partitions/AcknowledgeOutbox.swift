@@ -22,7 +22,7 @@ package struct AcknowledgeOutbox: CommandPayload {
     }
 
     package static var isRemembered: Bool { false }
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
     package var relieves: Bool { true }
 
     package func decide(

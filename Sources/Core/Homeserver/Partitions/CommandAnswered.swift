@@ -8,10 +8,10 @@ package struct CommandAnswered: FactPayload {
     package static var kind: UInt8 { 80 }
     package static var retention: Retention { .passing }
     package var command: CommandID
-    package var expiresAt: UInt64
+    package var expiresAt: WallTime
     package var answer: [UInt8]
 
-    package init(command: CommandID, expiresAt: UInt64, answer: [UInt8]) {
+    package init(command: CommandID, expiresAt: WallTime, answer: [UInt8]) {
         self.command = command
         self.expiresAt = expiresAt
         self.answer = answer
@@ -26,7 +26,7 @@ package struct CommandAnswered: FactPayload {
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         command = CommandID(high: try reader.u64(), low: try reader.u64())
-        expiresAt = try reader.varint()
+        expiresAt = try reader.wallTime()
         answer = Array(try reader.blob())
     }
 
@@ -44,9 +44,9 @@ package struct CommandAnswered: FactPayload {
 
 /// What an earlier command was answered; a retry gets the same until it expires.
 package struct CommandResultRow: Row {
-    package var expiresAt: UInt64
+    package var expiresAt: WallTime
     package var answer: [UInt8]
-    package init(expiresAt: UInt64, answer: [UInt8]) {
+    package init(expiresAt: WallTime, answer: [UInt8]) {
         self.expiresAt = expiresAt
         self.answer = answer
     }
@@ -55,7 +55,7 @@ package struct CommandResultRow: Row {
         writer.blob(answer)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        expiresAt = try reader.varint()
+        expiresAt = try reader.wallTime()
         answer = Array(try reader.blob())
     }
 }
@@ -79,7 +79,7 @@ extension RowFolder {
             : keys.commandResult(CommandID(high: (bucket + 1) << 52, low: 0)).bytes
         var expired: [[UInt8]] = []
         func look(_ key: [UInt8], _ value: [UInt8]) {
-            if let row = try? CommandResultRow(value), row.expiresAt < clock.milliseconds {
+            if let row = try? CommandResultRow(value), row.expiresAt < clock.wallTime {
                 expired.append(key)
             }
         }

@@ -38,8 +38,8 @@ package struct DeliverMessage: CommandPayload {
 
     package static var isRemembered: Bool { false }
     package var relieves: Bool { true }
-    package var scopes: [String] { asMessage?.scopes ?? [] }
-    package var scopesChanged: [String] { asMessage?.scopesChanged ?? [] }
+    package var scopes: [ByteString] { asMessage?.scopes ?? [] }
+    package var scopesChanged: [ByteString] { asMessage?.scopesChanged ?? [] }
     private var asMessage: (any PartitionMessage)? { message.payload as? any PartitionMessage }
 
     package func decide(

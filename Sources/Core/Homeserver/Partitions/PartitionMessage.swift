@@ -1,11 +1,11 @@
-import Primitives
+package import Primitives
 
 /// A fact that one partition tells another. It waits in the outbox of the one, numbered and in
 /// order, until the other has recorded what comes of it (architecture 2.3).
 package protocol PartitionMessage: FactPayload {
     /// As of a command (`CommandPayload.scopes`).
-    var scopes: [String] { get }
-    var scopesChanged: [String] { get }
+    var scopes: [ByteString] { get }
+    var scopesChanged: [ByteString] { get }
 
     /// Decides on the receiving leader what the message leads to there.
     func receive(
@@ -25,7 +25,7 @@ package enum Reception: Sendable {
 }
 
 extension PartitionMessage {
-    package var scopesChanged: [String] { [] }
+    package var scopesChanged: [ByteString] { [] }
 
     /// The fact that puts this message into the outbox for `target`.
     func queued(for target: PartitionID) -> Fact {

@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -5,18 +6,19 @@ import Projections
 package struct PusherSet: FactPayload {
     package static var kind: UInt8 { 56 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var id: PusherID
-    package var deviceID: String
-    package var setAt: UInt64
+    /// Nil if the pusher is removed.
+    package var deviceID: DeviceID?
+    package var setAt: WallTime
     /// Empty: it is gone.
     package var sealed: [UInt8]
 
     package init(
-        userID: String,
+        userID: UserID,
         id: PusherID,
-        deviceID: String = "",
-        setAt: UInt64 = 0,
+        deviceID: DeviceID? = nil,
+        setAt: WallTime = .zero,
         sealed: [UInt8] = []
     ) {
         self.userID = userID
@@ -29,7 +31,7 @@ package struct PusherSet: FactPayload {
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
         id.encode(into: &writer)
-        writer.string(deviceID)
+        writer.stringOrEmpty(deviceID)
         writer.varint(setAt)
         writer.blob(sealed)
     }
@@ -37,20 +39,20 @@ package struct PusherSet: FactPayload {
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         id = try PusherID(from: &reader)
-        deviceID = try reader.string()
-        setAt = try reader.varint()
+        deviceID = try reader.stringOrNil()
+        setAt = try reader.wallTime()
         sealed = Array(try reader.blob())
     }
 
     package func fold(into rows: inout RowFolder, at place: FactPlace) throws {
         let key = rows.keys.pusher(userID, id)
-        if sealed.isEmpty {
+        if let deviceID, !sealed.isEmpty {
+            rows.put(key, PusherRow(deviceID: deviceID, setAt: setAt, sealed: sealed))
+            rows.putUnread(rows.keys.pusherOwner(id, userID), .empty)
+        } else {
             rows.delete(key)
             rows.delete(rows.keys.pusherOwner(id, userID))
             rows.deleteUnread(rows.keys.pushed(userID, id))
-        } else {
-            rows.put(key, PusherRow(deviceID: deviceID, setAt: setAt, sealed: sealed))
-            rows.putUnread(rows.keys.pusherOwner(id, userID), .empty)
         }
         rows.note(.user(userID: userID, .pushers))
     }
@@ -60,13 +62,13 @@ package struct PusherSet: FactPayload {
 package struct EventsPushed: FactPayload {
     package static var kind: UInt8 { 57 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var id: PusherID
     package var partition: UInt16
     /// `StreamPosition.raw` of the event.
     package var position: UInt64
 
-    package init(userID: String, id: PusherID, partition: UInt16, position: UInt64) {
+    package init(userID: UserID, id: PusherID, partition: UInt16, position: UInt64) {
         self.userID = userID
         self.id = id
         self.partition = partition

@@ -1,5 +1,6 @@
 package import Encryption
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -9,7 +10,7 @@ package struct PusherID: Hashable, Sendable, Comparable {
     package let bytes: [UInt8]
 
     /// The same app and push key are the same pusher.
-    package init(app: String, pushKey: String) {
+    package init(app: ByteString, pushKey: ByteString) {
         var writer = ByteWriter(reserving: 128)
         writer.string(app)
         writer.string(pushKey)
@@ -31,12 +32,11 @@ package struct PusherID: Hashable, Sendable, Comparable {
 
 package struct PusherRow: Row {
     /// That set it. It is silent once the device is logged out.
-    package var deviceID: String
-    /// Milliseconds since 1970.
-    package var setAt: UInt64
+    package var deviceID: DeviceID
+    package var setAt: WallTime
     /// What the client said of it, a JSON object.
     package var sealed: [UInt8]
-    package init(deviceID: String, setAt: UInt64, sealed: [UInt8]) {
+    package init(deviceID: DeviceID, setAt: WallTime, sealed: [UInt8]) {
         self.deviceID = deviceID
         self.setAt = setAt
         self.sealed = sealed
@@ -49,20 +49,20 @@ package struct PusherRow: Row {
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         deviceID = try reader.string()
-        setAt = try reader.varint()
+        setAt = try reader.wallTime()
         sealed = Array(try reader.blob())
     }
 }
 
 extension StateKeys {
-    package func pusher(_ user: String, _ id: PusherID) -> RowKey<PusherRow> {
+    package func pusher(_ user: UserID, _ id: PusherID) -> RowKey<PusherRow> {
         RowKey(key(.pusher).text(user).raw(id.bytes))
     }
-    package func pushers(_ user: String) -> RowPrefix<PusherRow> {
+    package func pushers(_ user: UserID) -> RowPrefix<PusherRow> {
         RowPrefix(key(.pusher).text(user))
     }
     package var pushers: RowPrefix<PusherRow> { RowPrefix(key(.pusher)) }
-    package func pusherOwner(_ id: PusherID, _ user: String) -> RowKey<BareRow> {
+    package func pusherOwner(_ id: PusherID, _ user: UserID) -> RowKey<BareRow> {
         RowKey(key(.pusherOwner).raw(id.bytes).last(user))
     }
     package func pusherOwners(_ id: PusherID) -> RowPrefix<BareRow> {
@@ -70,31 +70,31 @@ extension StateKeys {
     }
     /// Up to where a room's partition was told to a pusher.
     package func pushed(
-        _ user: String,
+        _ user: UserID,
         _ id: PusherID,
         _ partition: PartitionID
     ) -> RowKey<Counter> {
         RowKey(key(.pushed).text(user).raw(id.bytes).u16(partition.raw))
     }
-    package func pushed(_ user: String, _ id: PusherID) -> RowPrefix<Counter> {
+    package func pushed(_ user: UserID, _ id: PusherID) -> RowPrefix<Counter> {
         RowPrefix(key(.pushed).text(user).raw(id.bytes))
     }
 }
 
 extension ItemBinding {
-    package static func pusher(_ user: String, _ id: PusherID) -> ItemBinding {
+    package static func pusher(_ user: UserID, _ id: PusherID) -> ItemBinding {
         let name = id.bytes.map { String($0, radix: 16) }.joined(separator: ".")
-        return ItemBinding(user: user, kind: .other, name: "pusher\u{0}" + name)
+        return ItemBinding(user: user.raw, kind: .other, name: "pusher\u{0}" + name)
     }
 }
 
 extension StateReader {
     /// Those of devices that are logged in, the oldest first.
-    package func pushers(of user: String) throws -> [(id: PusherID, row: PusherRow)] {
+    package func pushers(of user: UserID) throws -> [(id: PusherID, row: PusherRow)] {
         try allPushers(of: user).filter { try device(user, $0.row.deviceID) != nil }
     }
 
-    func allPushers(of user: String) throws -> [(id: PusherID, row: PusherRow)] {
+    func allPushers(of user: UserID) throws -> [(id: PusherID, row: PusherRow)] {
         var found: [(id: PusherID, row: PusherRow)] = []
         try rows(keys.pushers(user)) { key, row in
             if let id = key.raw(PusherID.count) { found.append((PusherID(id), row)) }
@@ -104,27 +104,27 @@ extension StateReader {
     }
 
     /// Users of the partition with pushers.
-    package func usersWithPushers() throws -> [String] {
-        var found: [String] = []
+    package func usersWithPushers() throws -> [UserID] {
+        var found: [UserID] = []
         try scan(keys.pushers) { key, _ in
-            if let user = key.text(), user != found.last { found.append(user) }
+            if let user = key.text(as: UserID.self), user != found.last { found.append(user) }
             return true
         }
         return found
     }
 
     /// Users of the partition who have this very pusher.
-    package func owners(of id: PusherID) throws -> [String] {
-        var found: [String] = []
+    package func owners(of id: PusherID) throws -> [UserID] {
+        var found: [UserID] = []
         try scan(keys.pusherOwners(id)) { key, _ in
-            if let user = key.last() { found.append(user) }
+            if let user = key.last(as: UserID.self) { found.append(user) }
             return true
         }
         return found
     }
 
     /// Up to where each partition's rooms were told to a pusher.
-    package func pushed(to id: PusherID, of user: String) throws -> [PartitionID: StreamPosition] {
+    package func pushed(to id: PusherID, of user: UserID) throws -> [PartitionID: StreamPosition] {
         var found: [PartitionID: StreamPosition] = [:]
         try rows(keys.pushed(user, id)) { key, row in
             if let partition = key.u16() {

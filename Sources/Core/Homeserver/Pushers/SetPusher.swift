@@ -1,4 +1,5 @@
 import Encryption
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -7,12 +8,12 @@ package struct SetPusher: CommandPayload {
     /// One more takes the place of the oldest.
     package static let perUserMax = 32
 
-    package var userID: String
-    package var deviceID: String
+    package var userID: UserID
+    package var deviceID: DeviceID
     package var id: PusherID
     /// A JSON object; empty: remove it.
     package var content: [UInt8]
-    package init(userID: String, deviceID: String, id: PusherID, content: [UInt8]) {
+    package init(userID: UserID, deviceID: DeviceID, id: PusherID, content: [UInt8]) {
         self.userID = userID
         self.deviceID = deviceID
         self.id = id
@@ -35,8 +36,8 @@ package struct SetPusher: CommandPayload {
         content = Array(try reader.blob())
     }
 
-    static func scope(of user: String) -> String { "pushers\u{0}" + user }
-    package var scopes: [String] { [Self.scope(of: userID)] }
+    static func scope(of user: UserID) -> ByteString { "pushers\u{0}\(user)" }
+    package var scopes: [ByteString] { [Self.scope(of: userID)] }
     package var relieves: Bool { content.isEmpty }
     package var bytesRecorded: Int { content.count + Command.bytesAround }
 
@@ -72,7 +73,7 @@ package struct SetPusher: CommandPayload {
                 userID: userID,
                 id: id,
                 deviceID: deviceID,
-                setAt: context.wallMilliseconds,
+                setAt: context.now,
                 sealed: decider.seal(content, binding, key)
             )
             return .append(facts + [.pusherSet(set)], .done)
@@ -95,7 +96,7 @@ package struct NotePushed: CommandPayload {
     }
 
     /// It goes forward only, whatever is under way: one node pushes at a time.
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
     package var relieves: Bool { true }
 
     package func decide(

@@ -1,4 +1,5 @@
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -23,20 +24,20 @@ package struct ReceiptRow: Row {
 extension StateKeys {
     package func receipt(
         _ room: UInt64,
-        _ user: String,
-        _ type: String,
-        _ thread: String
+        _ user: UserID,
+        _ type: ByteString,
+        _ thread: ByteString
     ) -> RowKey<ReceiptRow> {
         RowKey(key(.receipt).u64(room).text(user).text(type).last(thread))
     }
-    package func receipts(_ room: UInt64, _ user: String) -> RowPrefix<ReceiptRow> {
+    package func receipts(_ room: UInt64, _ user: UserID) -> RowPrefix<ReceiptRow> {
         RowPrefix(key(.receipt).u64(room).text(user))
     }
     /// Of one type: the unthreaded one, then those for threads.
     package func receipts(
         _ room: UInt64,
-        _ user: String,
-        _ type: String
+        _ user: UserID,
+        _ type: ByteString
     ) -> RowPrefix<ReceiptRow> {
         RowPrefix(key(.receipt).u64(room).text(user).text(type))
     }
@@ -67,7 +68,7 @@ extension StateReader {
         return found
     }
 
-    package func receipts(of user: String, in room: RoomRow) throws -> [Receipt] {
+    package func receipts(of user: UserID, in room: RoomRow) throws -> [Receipt] {
         var found: [Receipt] = []
         try rows(keys.receipts(room.number, user)) { _, row in
             found.append(row.receipt)

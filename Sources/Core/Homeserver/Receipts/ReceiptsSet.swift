@@ -1,5 +1,6 @@
 import KeyValue
 import Keyspace
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -7,10 +8,10 @@ import Projections
 package struct ReceiptsSet: FactPayload {
     package static var kind: UInt8 { 20 }
     package static var retention: Retention { .passing }
-    package var roomID: String
+    package var roomID: RoomID
     package var receipts: [Receipt]
 
-    package init(roomID: String, receipts: [Receipt]) {
+    package init(roomID: RoomID, receipts: [Receipt]) {
         self.roomID = roomID
         self.receipts = receipts
     }
@@ -119,7 +120,9 @@ extension RowFolder {
         var threads = threadsAhead[all] ?? []
         try store.scan(from: all.bytes, to: all.end, in: .state, reverse: false) { key, _ in
             var rest = KeyParser(key, skipping: all.bytes.count)
-            if let thread = rest.last(), !thread.isEmpty { threads.insert(thread) }
+            if let thread = rest.last(as: ByteString.self), !thread.isEmpty {
+                threads.insert(thread)
+            }
             return true
         }
         return try threads.compactMap {
@@ -133,24 +136,23 @@ package struct Receipt: Sendable, Hashable {
     /// Threads of a room that one reader has receipts for, of each type.
     package static let threadsMax = 1_000
 
-    package var userID: String
+    package var userID: UserID
     /// `m.read` or `m.read.private`.
-    package var type: String
+    package var type: ByteString
     /// `main`, a thread root, or empty for unthreaded.
-    package var thread: String
-    package var eventID: String
+    package var thread: ByteString
+    package var eventID: EventID
     /// `StreamPosition.raw` of the event.
     package var position: UInt64
-    /// Milliseconds since 1970.
-    package var timestamp: UInt64
+    package var timestamp: WallTime
 
     package init(
-        userID: String,
-        type: String,
-        thread: String,
-        eventID: String,
+        userID: UserID,
+        type: ByteString,
+        thread: ByteString,
+        eventID: EventID,
         position: UInt64,
-        timestamp: UInt64
+        timestamp: WallTime
     ) {
         self.userID = userID
         self.type = type
@@ -175,6 +177,6 @@ package struct Receipt: Sendable, Hashable {
         thread = try reader.string()
         eventID = try reader.string()
         position = try reader.u64()
-        timestamp = try reader.varint()
+        timestamp = try reader.wallTime()
     }
 }

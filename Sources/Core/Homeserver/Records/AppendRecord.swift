@@ -14,7 +14,7 @@ package struct AppendRecord: CommandPayload {
         bytes = Array(try reader.blob())
     }
 
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     package func decide(
         in decider: inout Decider,

@@ -5,26 +5,24 @@ import Projections
 
 /// What somebody says of an event with `m.annotation`: a reaction, mostly.
 struct Annotation: Hashable, Sendable {
-    var target: String
-    var sender: String
-    var type: String
-    /// UTF-8, so that a comparison does not normalize the text.
-    var key: ArraySlice<UInt8>
+    var target: EventID
+    var sender: UserID
+    var type: ByteString
+    var key: ByteString
 
     /// The maximum length of `key`. Clients send one emoji, a short text or an `mxc://` URI.
     static let keyByteLimit = 1_024
 
     /// Nil for what is none, or has no key.
-    init?(_ relation: Relation?, type: String, by sender: String, content: [UInt8]) {
+    init?(_ relation: Relation?, type: ByteString, by sender: UserID, content: [UInt8]) {
         guard let relation, relation.kind == Relation.annotation,
             let content = try? JSONDocument(parsing: content).root,
-            let key = content["m.relates_to"]?["key"]?.stringBytes
+            let key = content["m.relates_to"]?["key"]?.string
         else { return nil }
         target = relation.eventID
         self.sender = sender
         self.type = type
-        // A slice of the content would keep the whole event in memory.
-        self.key = Array(key)[...]
+        self.key = ByteString(key)
     }
 }
 
@@ -32,7 +30,7 @@ extension Decider {
     /// Why an event may not relate to another as it says; nil where it may.
     mutating func refusal(
         of draft: EventIntent,
-        by sender: String,
+        by sender: UserID,
         in head: RoomHead
     ) throws -> Refusal? {
         guard let relation = draft.relation else { return nil }
@@ -52,7 +50,7 @@ extension Decider {
                     content: draft.content
                 )
             else { return nil }
-            guard annotation.key.count <= Annotation.keyByteLimit else {
+            guard annotation.key.utf8.count <= Annotation.keyByteLimit else {
                 return .rejected(
                     .tooLarge(
                         "A reaction key must not be longer than \(Annotation.keyByteLimit) bytes"
@@ -72,7 +70,7 @@ extension Decider {
         // What was taken back a moment ago may still be in the rows.
         let redacted = Set(eventsUnderWay.values.compactMap(\.redacts))
         let isUnderWay = eventsUnderWay.contains {
-            $0.value.annotation == annotation && !redacted.contains($0.key.raw)
+            $0.value.annotation == annotation && !redacted.contains($0.key)
         }
         if isUnderWay { return duplicate }
         for event in try annotations(like: annotation, in: head.roomID) {
@@ -84,9 +82,9 @@ extension Decider {
             case .destroyed, .lost: continue
             }
             let binding = ContentBinding(
-                room: head.roomID,
-                event: event.eventID,
-                type: event.type,
+                room: head.roomID.raw,
+                event: event.eventID.raw,
+                type: event.type.raw,
                 schema: SealedSchema.sender
             )
             // What does not open says nothing that could be said again.
@@ -107,7 +105,7 @@ extension Decider {
     /// may repeat themselves: clients count it once.
     private func annotations(
         like annotation: Annotation,
-        in roomID: String
+        in roomID: RoomID
     ) throws -> [StoredEvent] {
         guard let room = try rows.room(roomID),
             let target = try rows.location(of: annotation.target), target.room == room.number

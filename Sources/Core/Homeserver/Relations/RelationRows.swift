@@ -1,25 +1,26 @@
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
 /// One event among those that relate to another, directly or over up to two others.
 package struct RelationRow: Row {
-    package var kind: String
-    package var type: String
-    package var sender: String
-    package var eventID: String
+    package var kind: ByteString
+    package var type: ByteString
+    package var sender: UserID
+    package var eventID: EventID
     /// Position of the event that it relates to directly.
     package var parent: StreamPosition
     /// Root of the thread that it is in by what it relates to, whatever becomes of that; nil for none, and for an
     /// event that names its thread itself.
-    package var thread: String?
+    package var thread: ByteString?
     /// Whether the summary of its parent counts it.
     package var isCounted = false
     /// Positions of the events before and after it in its thread; zero for none.
     package var previous = StreamPosition.zero
     package var next = StreamPosition.zero
 
-    package init(_ event: StoredEvent, as kind: String, to parent: StreamPosition) {
+    package init(_ event: StoredEvent, as kind: ByteString, to parent: StreamPosition) {
         self.kind = kind
         type = event.type
         sender = event.sender
@@ -95,8 +96,8 @@ extension StateKeys {
     package func relation(
         _ room: UInt64,
         _ target: StreamPosition,
-        _ kind: String,
-        by sender: String,
+        _ kind: ByteString,
+        by sender: UserID,
         _ position: StreamPosition
     ) -> RowKey<BareRow> {
         RowKey(
@@ -106,15 +107,15 @@ extension StateKeys {
     package func relations(
         _ room: UInt64,
         _ target: StreamPosition,
-        _ kind: String
+        _ kind: ByteString
     ) -> RowPrefix<BareRow> {
         RowPrefix(key(.relationBy).u64(room).u64(target.raw).text(kind))
     }
     package func relations(
         _ room: UInt64,
         _ target: StreamPosition,
-        _ kind: String,
-        by sender: String
+        _ kind: ByteString,
+        by sender: UserID
     ) -> RowPrefix<BareRow> {
         RowPrefix(key(.relationBy).u64(room).u64(target.raw).text(kind).text(sender))
     }
@@ -137,8 +138,8 @@ extension StateReader {
     /// Positions of what one person says of an event directly, as one kind of relation, the latest first.
     package func relations(
         to target: StreamPosition,
-        _ kind: String,
-        by sender: String,
+        _ kind: ByteString,
+        by sender: UserID,
         in room: RoomRow,
         _ body: (StreamPosition) throws -> Bool
     ) throws {

@@ -1,12 +1,13 @@
-import Primitives
+import MatrixModel
+package import Primitives
 import Projections
 
 /// Relations as the specification names them. Any other text is one as well.
 extension Relation {
-    package static let annotation = "m.annotation"
-    package static let reference = "m.reference"
-    package static let replacement = "m.replace"
-    package static let thread = "m.thread"
+    package static let annotation: ByteString = "m.annotation"
+    package static let reference: ByteString = "m.reference"
+    package static let replacement: ByteString = "m.replace"
+    package static let thread: ByteString = "m.thread"
 
     /// How far relations are followed: an event relates to another one over up to so many.
     package static let stepsMax = 3
@@ -70,21 +71,21 @@ extension RowFolder {
     private func ancestors(
         of event: PlacedEvent,
         in room: RoomRow
-    ) throws -> (found: [StreamPosition], thread: String?) {
+    ) throws -> (found: [StreamPosition], thread: ByteString?) {
         var found: [StreamPosition] = []
         var last = event
         while let relation = last.event.relation, found.count < Relation.stepsMax - 1,
             let ancestor = try self.event(relation.eventID, before: last.position, in: room)
         {
             found.append(ancestor.position)
-            if relation.kind == Relation.thread { return (found, relation.eventID) }
+            if relation.kind == Relation.thread { return (found, ByteString(relation.eventID)) }
             last = ancestor
         }
         return (found, nil)
     }
 
     private func event(
-        _ eventID: String,
+        _ eventID: EventID,
         before position: StreamPosition,
         in room: RoomRow
     ) throws -> PlacedEvent? {
@@ -100,7 +101,7 @@ extension RowFolder {
     /// False for what the readers of `target` are told nothing of.
     private mutating func count(
         _ event: StoredEvent,
-        _ kind: String,
+        _ kind: ByteString,
         at position: StreamPosition,
         for target: PlacedEvent,
         in room: RoomRow,

@@ -1,14 +1,14 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Somebody has seen to a report: it is forgotten.
 package struct CloseReport: CommandPayload {
-    package var roomID: String
-    package var eventID: String
-    package var userID: String
+    package var roomID: ByteString
+    package var eventID: EventID?
+    package var userID: UserID
     /// The report that was read: one that took its place meanwhile stays.
     package var index: LogIndex
-    package init(roomID: String, eventID: String, userID: String, index: LogIndex) {
+    package init(roomID: ByteString, eventID: EventID?, userID: UserID, index: LogIndex) {
         self.roomID = roomID
         self.eventID = eventID
         self.userID = userID
@@ -28,19 +28,19 @@ package struct CloseReport: CommandPayload {
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)
-        writer.string(eventID)
+        writer.stringOrEmpty(eventID)
         writer.string(userID)
         writer.u64(index.raw)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         roomID = try reader.string()
-        eventID = try reader.string()
+        eventID = try reader.stringOrNil()
         userID = try reader.string()
         index = LogIndex(try reader.u64())
     }
 
-    package var scopes: [String] { ["reports of " + roomID] }
+    package var scopes: [ByteString] { ["reports of \(roomID)"] }
     package var relieves: Bool { true }
 
     package func decide(

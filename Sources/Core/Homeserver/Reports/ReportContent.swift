@@ -1,5 +1,5 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 import MatrixRules
 package import Primitives
 import Projections
@@ -13,17 +13,17 @@ package struct ReportContent: CommandPayload {
     package static let perUserMax = 20
 
     /// Or the ID of the user who is reported. Then the account's partition keeps the report.
-    package var roomID: String
-    /// Empty for the room or the person as a whole.
-    package var eventID: String
-    package var userID: String
+    package var roomID: ByteString
+    /// Nil for the room or the person as a whole.
+    package var eventID: EventID?
+    package var userID: UserID
     /// Seals what the user wrote: it goes when they are erased.
     package var userKeyID: UInt64
     package var reason: String
     package init(
-        roomID: String,
-        eventID: String,
-        userID: String,
+        roomID: ByteString,
+        eventID: EventID?,
+        userID: UserID,
         userKeyID: UInt64,
         reason: String
     ) {
@@ -38,7 +38,7 @@ package struct ReportContent: CommandPayload {
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)
-        writer.string(eventID)
+        writer.stringOrEmpty(eventID)
         writer.string(userID)
         writer.varint(userKeyID)
         writer.string(reason)
@@ -46,14 +46,14 @@ package struct ReportContent: CommandPayload {
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         roomID = try reader.string()
-        eventID = try reader.string()
+        eventID = try reader.stringOrNil()
         userID = try reader.string()
         userKeyID = try reader.varint()
         reason = try reader.string()
     }
 
     /// Reports under way are not counted by the rows.
-    package var scopes: [String] { ["reports of " + roomID] }
+    package var scopes: [ByteString] { ["reports of \(roomID)"] }
 
     package func decide(
         in decider: inout Decider,
@@ -80,7 +80,7 @@ package struct ReportContent: CommandPayload {
             roomID: roomID,
             eventID: eventID,
             userID: userID,
-            reportedAt: context.wallMilliseconds,
+            reportedAt: context.now,
             sealedReason: sealedReason
         )
         return .append([.contentReported(fact)], .done)
@@ -89,14 +89,16 @@ package struct ReportContent: CommandPayload {
     /// Why there is nothing to report, if there is not.
     private func unknown(to decider: inout Decider) throws -> String? {
         guard !OpenReport.isUser(roomID) else {
-            return try decider.rows.account(roomID) == nil ? "User not found on this server" : nil
+            let account = try decider.rows.account(UserID(trusted: roomID.raw))
+            return account == nil ? "User not found on this server" : nil
         }
+        let roomID = RoomID(trusted: roomID.raw)
         guard let room = try decider.head(roomID, members: [userID]) else {
             return "Room not found"
         }
-        guard !eventID.isEmpty else { return nil }
+        guard let eventID else { return nil }
         let isKnown =
-            try room.membership(of: UserID(trusted: userID)) == .join
+            try room.membership(of: userID) == .join
             && decider.placed(eventID, in: roomID) != nil
         return isKnown ? nil : "Event not found, or you are not a member of the room"
     }

@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 
 /// A user reported a room, an event in it, or another user; the reason is sealed under their key.
@@ -5,20 +6,19 @@ package struct ContentReported: FactPayload {
     package static var kind: UInt8 { 21 }
     package static var retention: Retention { .passing }
     /// Or the ID of the user who was reported.
-    package var roomID: String
-    /// Empty for the room or the user as a whole.
-    package var eventID: String
-    package var userID: String
-    /// Milliseconds since 1970.
-    package var reportedAt: UInt64
+    package var roomID: ByteString
+    /// Nil for the room or the user as a whole.
+    package var eventID: EventID?
+    package var userID: UserID
+    package var reportedAt: WallTime
     /// Empty for none.
     package var sealedReason: [UInt8]
 
     package init(
-        roomID: String,
-        eventID: String,
-        userID: String,
-        reportedAt: UInt64,
+        roomID: ByteString,
+        eventID: EventID?,
+        userID: UserID,
+        reportedAt: WallTime,
         sealedReason: [UInt8]
     ) {
         self.roomID = roomID
@@ -30,7 +30,7 @@ package struct ContentReported: FactPayload {
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)
-        writer.string(eventID)
+        writer.stringOrEmpty(eventID)
         writer.string(userID)
         writer.varint(reportedAt)
         writer.blob(sealedReason)
@@ -38,9 +38,9 @@ package struct ContentReported: FactPayload {
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         roomID = try reader.string()
-        eventID = try reader.string()
+        eventID = try reader.stringOrNil()
         userID = try reader.string()
-        reportedAt = try reader.varint()
+        reportedAt = try reader.wallTime()
         sealedReason = Array(try reader.blob())
     }
 
@@ -56,11 +56,11 @@ package struct ContentReported: FactPayload {
 package struct ReportClosed: FactPayload {
     package static var kind: UInt8 { 22 }
     package static var retention: Retention { .passing }
-    package var roomID: String
-    package var eventID: String
-    package var userID: String
+    package var roomID: ByteString
+    package var eventID: EventID?
+    package var userID: UserID
 
-    package init(roomID: String, eventID: String, userID: String) {
+    package init(roomID: ByteString, eventID: EventID?, userID: UserID) {
         self.roomID = roomID
         self.eventID = eventID
         self.userID = userID
@@ -68,13 +68,13 @@ package struct ReportClosed: FactPayload {
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(roomID)
-        writer.string(eventID)
+        writer.stringOrEmpty(eventID)
         writer.string(userID)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         roomID = try reader.string()
-        eventID = try reader.string()
+        eventID = try reader.stringOrNil()
         userID = try reader.string()
     }
 

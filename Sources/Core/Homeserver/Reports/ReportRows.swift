@@ -1,5 +1,6 @@
 package import Encryption
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -7,10 +8,9 @@ package import Projections
 package struct ReportRow: Row {
     /// Log index that set it: names the report within its partition.
     package var index: LogIndex
-    /// Milliseconds since 1970.
-    package var reportedAt: UInt64
+    package var reportedAt: WallTime
     package var sealedReason: [UInt8]
-    package init(index: LogIndex, reportedAt: UInt64, sealedReason: [UInt8]) {
+    package init(index: LogIndex, reportedAt: WallTime, sealedReason: [UInt8]) {
         self.index = index
         self.reportedAt = reportedAt
         self.sealedReason = sealedReason
@@ -22,51 +22,59 @@ package struct ReportRow: Row {
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
         index = LogIndex(try reader.u64())
-        reportedAt = try reader.varint()
+        reportedAt = try reader.wallTime()
         sealedReason = Array(try reader.blob())
     }
 }
 
 extension StateKeys {
-    func report(_ room: String, _ event: String, _ user: String) -> RowKey<ReportRow> {
-        RowKey(key(.report).text(room).text(event).last(user))
+    func report(_ room: ByteString, _ event: EventID?, _ user: UserID) -> RowKey<ReportRow> {
+        RowKey(key(.report).text(room).text(event?.raw ?? "").last(user))
     }
-    func reports(_ room: String) -> RowPrefix<ReportRow> { RowPrefix(key(.report).text(room)) }
+    func reports(_ room: ByteString) -> RowPrefix<ReportRow> { RowPrefix(key(.report).text(room)) }
     var reports: RowPrefix<ReportRow> { RowPrefix(key(.report)) }
 }
 
 extension ItemBinding {
     /// The reason that a user gave for a report.
-    package static func report(_ user: String, _ room: String, _ event: String) -> ItemBinding {
-        ItemBinding(user: user, kind: .other, name: "report\u{0}" + room + "\u{0}" + event)
+    package static func report(_ user: UserID, _ room: ByteString, _ event: EventID?) -> ItemBinding
+    {
+        ItemBinding(
+            user: user.raw,
+            kind: .other,
+            name: "report\u{0}\(room)\u{0}\(event?.raw ?? "")"
+        )
     }
 }
 
 /// A report with what its key says.
 package struct OpenReport: Sendable, Hashable {
     /// Or the ID of the user who was reported.
-    package var roomID: String
-    /// Empty for the room or the user as a whole.
-    package var eventID: String
-    package var userID: String
+    package var roomID: ByteString
+    /// Nil for the room or the user as a whole.
+    package var eventID: EventID?
+    package var userID: UserID
     package var row: ReportRow
 
     /// Whether what was reported is a person.
     package var isOfUser: Bool { Self.isUser(roomID) }
-    static func isUser(_ id: String) -> Bool { id.hasPrefix("@") }
+    static func isUser(_ id: ByteString) -> Bool { id.raw.hasPrefix("@") }
 }
 
 extension StateReader {
-    func report(_ room: String, _ event: String, _ user: String) throws -> ReportRow? {
+    func report(_ room: ByteString, _ event: EventID?, _ user: UserID) throws -> ReportRow? {
         try self[keys.report(room, event, user)]
     }
 
     /// Of one room or user, or of all of the partition.
-    package func reports(of roomID: String? = nil) throws -> [OpenReport] {
+    package func reports(of roomID: ByteString? = nil) throws -> [OpenReport] {
         var found: [OpenReport] = []
         try rows(roomID.map { keys.reports($0) } ?? keys.reports) { key, row in
-            if let room = roomID ?? key.text(), let event = key.text(), let user = key.last() {
-                found.append(OpenReport(roomID: room, eventID: event, userID: user, row: row))
+            if let room = roomID ?? key.text(as: ByteString.self), let event = key.text(),
+                let user = key.last(as: UserID.self)
+            {
+                let eventID = event.isEmpty ? nil : EventID(trusted: event)
+                found.append(OpenReport(roomID: room, eventID: eventID, userID: user, row: row))
             }
             return true
         }

@@ -1,4 +1,5 @@
 package import MatrixModel
+package import Primitives
 
 /// What of an event's content stays readable, because authorization or visibility needs it or the
 /// server may act on it, and what is sealed under whose key (architecture 2.6).
@@ -9,22 +10,22 @@ package struct ContentParts: Hashable, Sendable {
     package var subject: [UInt8]
 
     package static let emptyObject = Array("{}".utf8)
-    private static let clearTypes: Set<String> = [
+    private static let clearTypes: Set<ByteString> = [
         "m.room.create", "m.room.join_rules", "m.room.power_levels",
         "m.room.history_visibility", "m.room.server_acl", "m.room.tombstone",
         "m.room.third_party_invite",
     ]
     /// All that a redaction leaves of a member event is among them, or its ID could not be told any more.
-    private static let clearMemberKeys: Set<String> = [
+    private static let clearMemberKeys: Set<ByteString> = [
         "membership", "join_authorised_via_users_server", "third_party_invite",
     ]
-    private static let subjectMemberKeys: Set<String> = ["displayname", "avatar_url"]
+    private static let subjectMemberKeys: Set<ByteString> = ["displayname", "avatar_url"]
 
     /// - Parameter content: canonical JSON object.
     package init(
-        type: String,
-        sender: String,
-        stateKey: String?,
+        type: ByteString,
+        sender: UserID,
+        stateKey: ByteString?,
         content: [UInt8],
         in version: RoomVersion
     ) {
@@ -32,11 +33,11 @@ package struct ContentParts: Hashable, Sendable {
             self.init(clear: content, sender: Self.emptyObject)
         } else if type == "m.room.member", let stateKey {
             self.init(splitting: content, clear: Self.clearMemberKeys) {
-                stateKey != sender && Self.subjectMemberKeys.contains($0)
+                stateKey != ByteString(sender) && Self.subjectMemberKeys.contains($0)
             }
         } else if type == "m.room.redaction" {
             self.init(splitting: content, clear: ["redacts"]) { _ in false }
-        } else if type == "m.room.aliases", version.keptContent[type] != nil {
+        } else if type == "m.room.aliases", version.keptContent[type.raw] != nil {
             // What a redaction keeps must be there without a key.
             self.init(splitting: content, clear: ["aliases"]) { _ in false }
         } else {
@@ -52,8 +53,8 @@ package struct ContentParts: Hashable, Sendable {
 
     private init(
         splitting content: [UInt8],
-        clear clearKeys: Set<String>,
-        subject isSubject: (String) -> Bool
+        clear clearKeys: Set<ByteString>,
+        subject isSubject: (ByteString) -> Bool
     ) {
         var clear = JSONWriter()
         var sender = JSONWriter()
@@ -64,7 +65,7 @@ package struct ContentParts: Hashable, Sendable {
         subject.beginObject()
         if let document = try? JSONDocument(parsing: content) {
             for member in document.root.members {
-                let key = member.key
+                let key = ByteString(member.key)
                 if clearKeys.contains(key) {
                     clear.key(key)
                     clear.raw(member.value.rawBytes)

@@ -13,21 +13,21 @@ package struct CreateRoom: CommandPayload {
     package var version: RoomVersion
     /// Minted by the gateway so that it belongs to this partition; nil for versions whose room ID
     /// comes from the create event, where the leader finds one that does.
-    package var roomID: String?
+    package var roomID: RoomID?
     /// In order: create, the creator's join, power levels, …, invitations.
     package var events: [EventIntent]
     package var isPublic: Bool
     /// Reserved before; confirmed by the outbox once the room exists.
-    package var alias: String?
+    package var alias: RoomAlias?
     package var isDirect: Bool
 
     package init(
         creator: Member,
         version: RoomVersion,
-        roomID: String?,
+        roomID: RoomID?,
         events: [EventIntent],
         isPublic: Bool,
-        alias: String?,
+        alias: RoomAlias?,
         isDirect: Bool
     ) {
         self.creator = creator
@@ -65,7 +65,7 @@ package struct CreateRoom: CommandPayload {
     }
 
     /// Its room is new, and what it takes of keys is counted in memory.
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
     package var largestContent: Int { events.lazy.map(\.content.count).max() ?? 0 }
     package var bytesRecorded: Int {
         events.reduce(0) { $0 + $1.content.count + Command.bytesAround }
@@ -82,7 +82,7 @@ package struct CreateRoom: CommandPayload {
             return .rejected(.invalidParam("The room creation request contains too many events"))
         }
         var salt: [UInt8]?
-        let roomID: String
+        let roomID: RoomID
         if let minted = self.roomID {
             roomID = minted
         } else {
@@ -146,7 +146,7 @@ package struct CreateRoom: CommandPayload {
             facts.append(message.queued(for: decider.map.partition(of: alias)))
         }
         head.lastIndex = context.nextIndex
-        decider.rooms[RoomID(trusted: roomID)] = head
+        decider.rooms[roomID] = head
         return .append(facts, .room(roomID))
     }
 
@@ -155,13 +155,13 @@ package struct CreateRoom: CommandPayload {
         _ draft: EventIntent,
         in decider: inout Decider,
         _ context: DecisionContext
-    ) throws(EventError) -> (String, [UInt8])? {
+    ) throws(EventError) -> (RoomID, [UInt8])? {
         let event = EventDraft(
             roomID: nil,
-            type: draft.type,
-            stateKey: draft.stateKey,
-            sender: UserID(trusted: creator.userID),
-            originServerTimestamp: Int64(context.wallMilliseconds),
+            type: draft.type.raw,
+            stateKey: draft.stateKey?.raw,
+            sender: creator.userID,
+            originServerTimestamp: Int64(context.now.milliseconds),
             depth: 1,
             prevEvents: [],
             authEvents: [],
@@ -170,7 +170,7 @@ package struct CreateRoom: CommandPayload {
         let trials = try EventBuilder.trials(of: event, version: version)
         for _ in 0..<decider.map.count * Self.saltTriesPerPartition {
             let salt = decider.random.bytes(PDU.saltCount)
-            let roomID = RoomID(create: trials.eventID(salt: salt)).raw
+            let roomID = RoomID(create: trials.eventID(salt: salt))
             if decider.map.partition(of: roomID) == decider.partition { return (roomID, salt) }
         }
         return nil

@@ -9,7 +9,7 @@ enum Refusal: Error {
     case rejected(MatrixError)
     case parked
     /// The state is so already, by this event.
-    case unchanged(String)
+    case unchanged(EventID)
 
     func decision(in head: RoomHead) -> Decision {
         switch self {
@@ -22,10 +22,10 @@ enum Refusal: Error {
 
 /// Who sends, and by which device.
 struct EventAuthor {
-    var sender: String
+    var sender: UserID
     var senderKeyID: UInt64
-    var deviceID: String?
-    var transactionID: String?
+    var deviceID: DeviceID?
+    var transactionID: ByteString?
     var isDirect = false
     /// Whether state that is so already is answered with the event that made it so.
     var mayRepeat = false
@@ -42,7 +42,6 @@ extension Decider {
         _ context: DecisionContext,
         salt givenSalt: [UInt8]? = nil
     ) throws -> Result<[Fact], Refusal> {
-        let sender = UserID(trusted: author.sender)
         let content: JSONView?
         switch draft.type {
         case "m.room.create", "m.room.member", "m.room.power_levels":
@@ -64,12 +63,12 @@ extension Decider {
         }
         let namesRoom = head.version.roomIDIsCreateHash && draft.type == "m.room.create"
         let authorizable = AuthorizableEvent(
-            type: draft.type,
-            stateKey: draft.stateKey,
-            sender: sender,
+            type: draft.type.raw,
+            stateKey: draft.stateKey?.raw,
+            sender: author.sender,
             content: content,
             ancestry: head.ancestry,
-            roomID: namesRoom ? nil : head.roomID
+            roomID: namesRoom ? nil : head.roomID.raw
         )
         let authSlots = authEventSlots(for: authorizable, in: head.version)
         head.forget(upTo: context.visible)
@@ -85,16 +84,15 @@ extension Decider {
         do throws(EventError) {
             pdu = try builder.build(
                 EventDraft(
-                    roomID: namesRoom ? nil : RoomID(trusted: head.roomID),
-                    type: draft.type,
-                    stateKey: draft.stateKey,
-                    sender: sender,
-                    originServerTimestamp: Int64(context.wallMilliseconds),
+                    roomID: namesRoom ? nil : head.roomID,
+                    type: draft.type.raw,
+                    stateKey: draft.stateKey?.raw,
+                    sender: author.sender,
+                    originServerTimestamp: Int64(context.now.milliseconds),
                     depth: Int64(head.depth) + 1,
-                    prevEvents: head.lastEventID.isEmpty
-                        ? [] : [EventID(trusted: head.lastEventID)],
-                    authEvents: authEvents.map { EventID(trusted: $0) },
-                    redacts: draft.redacts.map { EventID(trusted: $0) },
+                    prevEvents: head.lastEventID.map { [$0] } ?? [],
+                    authEvents: authEvents,
+                    redacts: draft.redacts,
                     content: draft.content
                 ),
                 version: head.version,
@@ -116,9 +114,11 @@ extension Decider {
             by: event.sender,
             content: draft.content
         )
-        eventsUnderWay[EventID(trusted: event.eventID)] = underWay
+        eventsUnderWay[event.eventID] = underWay
         var facts: [Fact] = [.eventAppended(EventAppended(roomID: head.roomID, event: event))]
-        if event.type == "m.room.member", let member = event.stateKey, isLocal(member) {
+        if event.type == "m.room.member",
+            let member = event.stateKey.map({ UserID(trusted: $0.raw) }), isLocal(member)
+        {
             let position = StreamPosition(context.nextIndex, ordinal)
             facts.append(try note(event, member, in: &head, at: position, author.isDirect))
         }
@@ -136,7 +136,7 @@ extension Decider {
         }
         if let refusal = try refusal(of: draft, by: author.sender, in: head) { return refusal }
         guard let stateKey = draft.stateKey else { return nil }
-        let slot = StateSlot(draft.type, stateKey)
+        let slot = StateSlot(draft.type.raw, stateKey.raw)
         try rows.recall([slot], in: &head)
         let before = head.event(at: slot)
         if let before, isRepeat(draft, by: author, of: before, in: head) {
@@ -169,9 +169,9 @@ extension Decider {
             let text = try? ContentSealer.open(
                 before.senderSealed,
                 for: ContentBinding(
-                    room: head.roomID,
-                    event: before.eventID,
-                    type: before.type,
+                    room: head.roomID.raw,
+                    event: before.eventID.raw,
+                    type: before.type.raw,
                     schema: SealedSchema.sender
                 ),
                 with: key
@@ -187,25 +187,24 @@ extension Decider {
         to head: inout RoomHead,
         _ context: DecisionContext
     ) throws -> Result<[Fact], Refusal> {
-        let id = RoomID(trusted: head.roomID)
         // The head is taken out while it changes: a copy in the table would double it.
-        rooms[id] = nil
+        rooms[head.roomID] = nil
         let made = try append(draft, by: author, to: &head, ordinal: 0, context)
         if case .success = made { head.lastIndex = context.nextIndex }
-        rooms[id] = head
+        rooms[head.roomID] = head
         return made
     }
 
     /// A member event that a partition of the member's asked for. Where the room's rules refuse it,
     /// there is nothing to show.
     mutating func changeMember(
-        _ user: String,
+        _ user: UserID,
         keyID: UInt64,
         to content: [UInt8],
         in head: inout RoomHead,
         _ context: DecisionContext
     ) throws -> Reception {
-        let draft = EventIntent(type: "m.room.member", stateKey: user, content: content)
+        let draft = EventIntent(type: "m.room.member", stateKey: ByteString(user), content: content)
         let author = EventAuthor(sender: user, senderKeyID: keyID)
         return switch try append(draft, by: author, to: &head, context) {
         case .failure(.parked): .parked
@@ -214,18 +213,18 @@ extension Decider {
         }
     }
 
-    func isLocal(_ userID: String) -> Bool {
-        UserID(trusted: userID).serverName == server.raw
+    func isLocal(_ userID: UserID) -> Bool {
+        userID.serverName == server.raw
     }
 
     private func note(
         _ event: StoredEvent,
-        _ member: String,
+        _ member: UserID,
         in head: inout RoomHead,
         at position: StreamPosition,
         _ isDirect: Bool
     ) throws -> Fact {
-        let membership = head.membership(of: UserID(trusted: member))
+        let membership = head.membership(of: member)
         var stripped: [StoredEvent] = []
         if membership == .invite || membership == .knock {
             try rows.recall(RoomHead.strippedTypes.map { StateSlot($0) }, in: &head)
@@ -252,9 +251,9 @@ extension Decider {
         _ head: RoomHead
     ) -> Result<StoredEvent, Refusal> {
         let parts = ContentParts(
-            type: pdu.type,
+            type: draft.type,
             sender: author.sender,
-            stateKey: pdu.stateKey,
+            stateKey: draft.stateKey,
             content: pdu.content,
             in: head.version
         )
@@ -306,17 +305,17 @@ extension Decider {
         }
         return .success(
             StoredEvent(
-                eventID: pdu.eventID.raw,
-                type: pdu.type,
-                stateKey: pdu.stateKey,
-                sender: pdu.sender.raw,
-                originServerTimestamp: UInt64(pdu.originServerTimestamp),
+                eventID: pdu.eventID,
+                type: draft.type,
+                stateKey: draft.stateKey,
+                sender: pdu.sender,
+                originServerTimestamp: WallTime(milliseconds: UInt64(pdu.originServerTimestamp)),
                 depth: UInt64(pdu.depth),
-                previousEvents: pdu.prevEvents.map(\.raw),
-                authEvents: pdu.authEvents.map(\.raw),
+                previousEvents: pdu.prevEvents,
+                authEvents: pdu.authEvents,
                 contentHash: pdu.contentHash,
                 signature: pdu.signatures.first?.bytes ?? [],
-                signingKeyID: pdu.signatures.first?.keyID ?? "",
+                signingKeyID: ByteString(pdu.signatures.first?.keyID ?? ""),
                 clear: parts.clear,
                 senderSealed: senderSealed,
                 senderKeyID: author.senderKeyID,

@@ -6,7 +6,7 @@ import Projections
 
 extension StateReader {
     /// The room as its leader sees it when it decides, knowing what rules it and what `slots` hold.
-    package func roomHead(_ roomID: String, knowing slots: [StateSlot] = []) throws -> RoomHead? {
+    package func roomHead(_ roomID: RoomID, knowing slots: [StateSlot] = []) throws -> RoomHead? {
         guard let room = try room(roomID), let row = try head(room),
             let version = RoomVersion(rawValue: room.version)
         else { return nil }
@@ -18,33 +18,33 @@ extension StateReader {
     /// Reads what a head does not know yet of these.
     func recall(_ slots: [StateSlot], in head: inout RoomHead) throws {
         for slot in slots where !head.knows(slot) {
-            head.learn(slot, try self[keys.currentState(head.number, slot.type, slot.key)]?.event)
+            let key = keys.currentState(head.number, ByteString(slot.type), ByteString(slot.key))
+            head.learn(slot, try self[key]?.event)
         }
     }
 }
 
 extension Decider {
     /// The room's head in memory, or from its rows, knowing what `slots` hold.
-    mutating func head(_ roomID: String, knowing slots: [StateSlot] = []) throws -> RoomHead? {
+    mutating func head(_ roomID: RoomID, knowing slots: [StateSlot] = []) throws -> RoomHead? {
         uses += 1
-        let id = RoomID(trusted: roomID)
         // Taken out while it changes: a copy in the table would double it.
         guard
-            var head = try rooms.removeValue(forKey: id)
+            var head = try rooms.removeValue(forKey: roomID)
                 ?? rows.roomHead(roomID, knowing: slots)
         else { return nil }
         head.lastUse = uses
-        defer { rooms[id] = head }
+        defer { rooms[roomID] = head }
         try rows.recall(slots, in: &head)
         return head
     }
 
     /// What is held of a room, and nothing that was not asked for.
-    package func heldRoom(_ roomID: String) -> RoomHead? { rooms[RoomID(trusted: roomID)] }
+    package func heldRoom(_ roomID: RoomID) -> RoomHead? { rooms[roomID] }
 
     /// The same, knowing who is what in it.
-    mutating func head(_ roomID: String, members: [String]) throws -> RoomHead? {
-        try head(roomID, knowing: members.map { StateSlot("m.room.member", $0) })
+    mutating func head(_ roomID: RoomID, members: [UserID]) throws -> RoomHead? {
+        try head(roomID, knowing: members.map { StateSlot("m.room.member", $0.raw) })
     }
 
     /// Forgets rooms whose rows say all, if many are held: those first that were not used for longest.
@@ -61,9 +61,9 @@ extension Decider {
     }
 
     /// Who sent an event of the room, in its rows or under way, and which state key it set.
-    func placed(_ eventID: String, in roomID: String) throws -> EventUnderWay? {
-        if let known = eventsUnderWay[EventID(trusted: eventID)] {
-            return known.roomID.sameBytes(as: roomID) ? known : nil
+    func placed(_ eventID: EventID, in roomID: RoomID) throws -> EventUnderWay? {
+        if let known = eventsUnderWay[eventID] {
+            return known.roomID == roomID ? known : nil
         }
         guard let room = try rows.room(roomID), let event = try rows.event(eventID, in: room)?.event
         else { return nil }
@@ -73,19 +73,19 @@ extension Decider {
 
 /// What a command may ask of an event whose row is not there yet.
 struct EventUnderWay: Sendable {
-    var roomID: String
-    var sender: String
+    var roomID: RoomID
+    var sender: UserID
     var slot: StateSlot?
     var index: LogIndex
     var isRelated: Bool
-    var redacts: String?
+    var redacts: EventID?
     /// Known of events under way only.
     var annotation: Annotation?
 
-    init(_ event: StoredEvent, in roomID: String, at index: LogIndex) {
+    init(_ event: StoredEvent, in roomID: RoomID, at index: LogIndex) {
         self.roomID = roomID
         sender = event.sender
-        slot = event.stateKey.map { StateSlot(event.type, $0) }
+        slot = event.stateKey.map { StateSlot(event.type.raw, $0.raw) }
         self.index = index
         isRelated = event.relation != nil
         redacts = event.redacts

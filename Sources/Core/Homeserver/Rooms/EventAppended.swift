@@ -1,4 +1,4 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -6,10 +6,10 @@ import Projections
 package struct EventAppended: FactPayload {
     package static var kind: UInt8 { 2 }
     package static var retention: Retention { .kept }
-    package var roomID: String
+    package var roomID: RoomID
     package var event: StoredEvent
 
-    package init(roomID: String, event: StoredEvent) {
+    package init(roomID: RoomID, event: StoredEvent) {
         self.roomID = roomID
         self.event = event
     }
@@ -50,7 +50,7 @@ package struct EventAppended: FactPayload {
     }
 
     private func setState(
-        _ stateKey: String,
+        _ stateKey: ByteString,
         at position: StreamPosition,
         in room: RoomRow,
         _ head: inout RoomHeadRow,
@@ -60,7 +60,8 @@ package struct EventAppended: FactPayload {
         let word = historyWord(event)
         head.counts.replace(try rows[key]?.event, by: event)
         if event.type == "m.room.member" {
-            rows.note(.membership(userID: stateKey, roomID: roomID, membership: word))
+            let member = UserID(trusted: stateKey.raw)
+            rows.note(.membership(userID: member, roomID: roomID, membership: word))
         }
         rows.put(key, StateRow(position: position, event: event))
         rows.putUnread(
@@ -76,7 +77,7 @@ package struct EventAppended: FactPayload {
     /// Strips an event on every path at once: its timeline row, and its state row if it is the
     /// current one. The sealed body stays in the log until its segment is written anew.
     private func redact(
-        _ target: String,
+        _ target: EventID,
         at position: StreamPosition,
         in room: RoomRow,
         _ head: inout RoomHeadRow,

@@ -1,12 +1,13 @@
-import Primitives
+package import MatrixModel
+package import Primitives
 
 /// A member whose profile goes into a member event, and whose key seals it.
 package struct Member: Sendable, Hashable {
-    package var userID: String
+    package var userID: UserID
     package var keyID: UInt64
     package var displayName: String?
     package var avatarURL: String?
-    package init(userID: String, keyID: UInt64, displayName: String?, avatarURL: String?) {
+    package init(userID: UserID, keyID: UInt64, displayName: String?, avatarURL: String?) {
         self.userID = userID
         self.keyID = keyID
         self.displayName = displayName
@@ -30,21 +31,21 @@ package struct Member: Sendable, Hashable {
 
 /// An event to be: what the leader completes with depth, references, hashes and signature.
 package struct EventIntent: Hashable, Sendable {
-    package var type: String
-    package var stateKey: String?
+    package var type: ByteString
+    package var stateKey: ByteString?
     /// Canonical JSON object.
     package var content: [UInt8]
     package var relation: Relation?
-    package var redacts: String?
+    package var redacts: EventID?
     /// For member events: whose profile is in the content.
     package var subject: Member?
 
     package init(
-        type: String,
-        stateKey: String? = nil,
+        type: ByteString,
+        stateKey: ByteString? = nil,
         content: [UInt8],
         relation: Relation? = nil,
-        redacts: String? = nil,
+        redacts: EventID? = nil,
         subject: Member? = nil
     ) {
         self.type = type
@@ -70,7 +71,7 @@ package struct EventIntent: Hashable, Sendable {
         type = try reader.string()
         stateKey = try reader.optionalString()
         content = Array(try reader.blob())
-        if let kind = try reader.optionalString() {
+        if let kind: ByteString = try reader.optionalString() {
             relation = Relation(kind: kind, eventID: try reader.string())
         }
         redacts = try reader.optionalString()

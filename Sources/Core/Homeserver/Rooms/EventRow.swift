@@ -1,21 +1,22 @@
+package import MatrixModel
 package import Primitives
 
 /// A stored event as far as readers need it: what only federation, hashing and folding look at
 /// is skipped, and the sealed parts stay slices of the row.
 package struct EventRow {
-    package let eventID: String
-    package let type: String
-    package let stateKey: String?
-    package let sender: String
-    package let timestamp: UInt64
+    package let eventID: EventID
+    package let type: ByteString
+    package let stateKey: ByteString?
+    package let sender: UserID
+    package let timestamp: WallTime
     package let clear: ArraySlice<UInt8>
     package let senderSealed: ArraySlice<UInt8>
     package let subjectSealed: ArraySlice<UInt8>
     package let relation: Relation?
-    package let redacts: String?
-    package let redactedBy: String?
-    package let device: String?
-    package let transactionID: String?
+    package let redacts: EventID?
+    package let redactedBy: EventID?
+    package let device: DeviceID?
+    package let transactionID: ByteString?
 
     /// - Parameter bytes: what `StoredEvent.encode` wrote.
     package init(_ bytes: ArraySlice<UInt8>) throws(DecodeError) {
@@ -26,7 +27,7 @@ package struct EventRow {
         type = try reader.string()
         stateKey = try reader.optionalString()
         sender = try reader.string()
-        timestamp = try reader.varint()
+        timestamp = try reader.wallTime()
         _ = try reader.varint()  // depth
         for _ in 0..<2 {  // previous and auth events
             for _ in 0..<(try reader.count(limit: 20)) { _ = try reader.blob() }
@@ -37,7 +38,7 @@ package struct EventRow {
         _ = try reader.varint()
         subjectSealed = try reader.blob()
         _ = try reader.varint()
-        if let kind = try reader.optionalString() {
+        if let kind: ByteString = try reader.optionalString() {
             relation = Relation(kind: kind, eventID: try reader.string())
         } else {
             relation = nil
@@ -90,20 +91,20 @@ package struct EventGlance {
         name.withUTF8Buffer { type.elementsEqual($0) }
     }
 
-    package func isSent(by user: String) -> Bool { sender.elementsEqual(user.utf8) }
+    package func isSent(by user: UserID) -> Bool { sender.elementsEqual(user.utf8) }
 
     /// A user who is ignored is heard no more, but for the state that they set.
-    package func isUnwanted(ignoring users: Set<String>) -> Bool {
+    package func isUnwanted(ignoring users: Set<UserID>) -> Bool {
         !users.isEmpty && !isState && users.contains(senderText)
     }
 
-    package var typeText: String { String(decoding: type, as: UTF8.self) }
-    package var senderText: String { String(decoding: sender, as: UTF8.self) }
+    package var typeText: ByteString { ByteString(String(decoding: type, as: UTF8.self)) }
+    package var senderText: UserID { UserID(trusted: String(decoding: sender, as: UTF8.self)) }
 
-    /// Milliseconds since 1970. Nil for bytes that no stored event goes on with.
-    package var timestamp: UInt64? {
+    /// The event's `origin_server_ts`, or nil if the bytes are truncated.
+    package var timestamp: WallTime? {
         var cursor = rest
-        return cursor.number().map { UInt64(clamping: $0) }
+        return cursor.number().map { WallTime(milliseconds: UInt64(clamping: $0)) }
     }
 
     /// What says whether somebody has read an event. Nil for bytes that no stored event goes on with.
@@ -123,8 +124,8 @@ package struct EventGlance {
         if isRelated {
             guard let kind = cursor.text(), let target = cursor.text() else { return nil }
             relation = Relation(
-                kind: String(decoding: kind, as: UTF8.self),
-                eventID: String(decoding: target, as: UTF8.self)
+                kind: ByteString(String(decoding: kind, as: UTF8.self)),
+                eventID: EventID(trusted: String(decoding: target, as: UTF8.self))
             )
         }
         guard let redacts = cursor.flag() else { return nil }

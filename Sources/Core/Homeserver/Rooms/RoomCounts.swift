@@ -48,7 +48,7 @@ package struct RoomCounts: Hashable, Sendable {
     mutating func replace(_ before: StoredEvent?, by after: StoredEvent) {
         if before == nil, after.type == "m.room.member" {
             people += 1
-            if after.stateKey != after.sender { introduced += 1 }
+            if after.stateKey != ByteString(after.sender) { introduced += 1 }
         }
         if let before { count(before, adds: false) }
         count(after, adds: true)
@@ -75,8 +75,8 @@ package struct RoomCounts: Hashable, Sendable {
     /// always be replaced by less.
     func refusal(
         of draft: EventIntent,
-        key: String,
-        by sender: String,
+        key: ByteString,
+        by sender: UserID,
         over before: StoredEvent?
     ) -> MatrixError? {
         let new = UInt64(draft.content.count)
@@ -98,7 +98,8 @@ package struct RoomCounts: Hashable, Sendable {
                 "The content of a member event must not be larger than \(Self.memberContentMax) bytes"
             )
         }
-        if before == nil, key != sender, introduced >= Self.introducedMax + 10 * joined {
+        if before == nil, key != ByteString(sender), introduced >= Self.introducedMax + 10 * joined
+        {
             return .limitReached(
                 "This room has too many invited or banned users who have never joined it"
             )

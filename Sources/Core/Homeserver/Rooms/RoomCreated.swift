@@ -1,15 +1,16 @@
+package import MatrixModel
 package import Primitives
 
 /// A room began. Its number is the position of its create event.
 package struct RoomCreated: FactPayload {
     package static var kind: UInt8 { 1 }
     package static var retention: Retention { .kept }
-    package var roomID: String
+    package var roomID: RoomID
     package var version: String
     package var keyID: UInt64
-    package var creator: String
+    package var creator: UserID
 
-    package init(roomID: String, version: String, keyID: UInt64, creator: String) {
+    package init(roomID: RoomID, version: String, keyID: UInt64, creator: UserID) {
         self.roomID = roomID
         self.version = version
         self.keyID = keyID

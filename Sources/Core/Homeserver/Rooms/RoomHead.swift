@@ -16,7 +16,7 @@ package struct RoomHead: AuthorizationState, Sendable {
         var index = LogIndex.zero
     }
 
-    package let roomID: String
+    package let roomID: RoomID
     package let version: RoomVersion
     package let keyID: UInt64
     /// By which its rows are found.
@@ -28,7 +28,7 @@ package struct RoomHead: AuthorizationState, Sendable {
     /// Everything there is of it is known here, as of a room that just began.
     private var isWhole = true
     package private(set) var counts = RoomCounts()
-    package private(set) var lastEventID = ""
+    package private(set) var lastEventID: EventID?
     package private(set) var depth: UInt64 = 0
     package private(set) var eventCount = 0
     package var isPublic = false
@@ -55,7 +55,7 @@ package struct RoomHead: AuthorizationState, Sendable {
     private static let bytesHeldMax = 256 << 10
 
     /// One that begins.
-    package init(roomID: String, version: RoomVersion, keyID: UInt64, number: UInt64) {
+    package init(roomID: RoomID, version: RoomVersion, keyID: UInt64, number: UInt64) {
         self.roomID = roomID
         self.version = version
         self.keyID = keyID
@@ -63,7 +63,7 @@ package struct RoomHead: AuthorizationState, Sendable {
     }
 
     /// One that has rows. What rules it has still to be learned.
-    init(roomID: String, version: RoomVersion, room: RoomRow, head: RoomHeadRow) {
+    init(roomID: RoomID, version: RoomVersion, room: RoomRow, head: RoomHeadRow) {
         self.init(roomID: roomID, version: version, keyID: room.keyID, number: room.number)
         isWhole = false
         counts = head.counts
@@ -94,7 +94,7 @@ package struct RoomHead: AuthorizationState, Sendable {
             event.redactedBy == nil, let content = try? JSONDocument(parsing: event.clear).root,
             content["public_key"] != nil || content["public_keys"] != nil
         else { return nil }
-        return ThirdPartyInvite(sender: UserID(trusted: event.sender), content: content)
+        return ThirdPartyInvite(sender: event.sender, content: content)
     }
 
     package func event(at slot: StateSlot) -> StoredEvent? { look(slot)?.event }
@@ -131,7 +131,9 @@ package struct RoomHead: AuthorizationState, Sendable {
     /// Moves the head past an event that was just appended. Its state key has to be known, and so has
     /// that of the event it redacts.
     package mutating func advance(_ event: StoredEvent, at index: LogIndex = .zero) {
-        if let stateKey = event.stateKey { set(event, at: StateSlot(event.type, stateKey), index) }
+        if let stateKey = event.stateKey {
+            set(event, at: StateSlot(event.type.raw, stateKey.raw), index)
+        }
         if let target = event.redacts { redact(target, by: event.eventID, at: index) }
         lastEventID = event.eventID
         depth = event.depth
@@ -145,12 +147,12 @@ package struct RoomHead: AuthorizationState, Sendable {
     }
 
     private func membership(_ event: StoredEvent?) -> Membership {
-        guard let event, event.type == Self.memberType else { return .leave }
+        guard let event, event.type == "m.room.member" else { return .leave }
         return Membership(membershipWord(event)) ?? .leave
     }
 
     /// Strips a current state event, as its row is stripped.
-    private mutating func redact(_ target: String, by reason: String, at index: LogIndex) {
+    private mutating func redact(_ target: EventID, by reason: EventID, at index: LogIndex) {
         guard let (slot, whole) = known.first(where: { $0.value.event?.eventID == target }),
             let event = whole.event, event.redactedBy == nil
         else { return }
@@ -190,7 +192,7 @@ package struct RoomHead: AuthorizationState, Sendable {
         switch event.type {
         case "m.room.create":
             let content = try? JSONDocument(parsing: event.clear)
-            create = try? CreateContent(content?.root, sender: UserID(trusted: event.sender))
+            create = try? CreateContent(content?.root, sender: event.sender)
             power = create.map { RoomPower(create: $0, levels: nil) }
         case "m.room.power_levels":
             let content = try? JSONDocument(parsing: event.clear)

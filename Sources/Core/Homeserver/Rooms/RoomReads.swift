@@ -1,5 +1,5 @@
 import Keyspace
-import MatrixModel
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -14,16 +14,18 @@ package struct PlacedEvent: Sendable, Hashable {
 }
 
 extension StateReader {
-    package func room(_ roomID: String) throws -> RoomRow? { try self[keys.roomByID(roomID)] }
+    package func room(_ roomID: RoomID) throws -> RoomRow? { try self[keys.roomByID(roomID)] }
     package func head(_ room: RoomRow) throws -> RoomHeadRow? {
         try self[keys.roomHead(room.number)]
     }
 
     /// Room IDs this partition lists in the public directory.
-    package func publicRooms() throws -> [String] {
-        var found: [String] = []
+    package func publicRooms() throws -> [RoomID] {
+        var found: [RoomID] = []
         try scan(keys.publicRooms) { _, value in
-            if let id = String(validating: value, as: UTF8.self) { found.append(id) }
+            if let id = String(validating: value, as: UTF8.self) {
+                found.append(RoomID(trusted: id))
+            }
             return true
         }
         return found
@@ -31,7 +33,7 @@ extension StateReader {
 
     // MARK: Events
 
-    package func location(of eventID: String) throws -> EventLocationRow? {
+    package func location(of eventID: EventID) throws -> EventLocationRow? {
         try self[keys.event(eventID)]
     }
 
@@ -41,7 +43,7 @@ extension StateReader {
         }
     }
 
-    package func event(_ eventID: String, in room: RoomRow) throws -> PlacedEvent? {
+    package func event(_ eventID: EventID, in room: RoomRow) throws -> PlacedEvent? {
         guard let location = try location(of: eventID), location.room == room.number else {
             return nil
         }
@@ -72,8 +74,8 @@ extension StateReader {
     // MARK: State as it is
 
     package func state(
-        _ type: String,
-        _ stateKey: String = "",
+        _ type: ByteString,
+        _ stateKey: ByteString = "",
         in room: RoomRow
     ) throws -> PlacedEvent? {
         try self[keys.currentState(room.number, type, stateKey)].map {
@@ -85,7 +87,7 @@ extension StateReader {
     /// `type` when given.
     package func states(
         of room: RoomRow,
-        type: String? = nil,
+        type: ByteString? = nil,
         _ body: (PlacedEvent) -> Bool
     ) throws {
         try rows(keys.currentState(room.number, type: type)) { _, row in
@@ -97,8 +99,8 @@ extension StateReader {
 
     /// The event that set a state key, as of `position` inclusive.
     package func state(
-        _ type: String,
-        _ stateKey: String,
+        _ type: ByteString,
+        _ stateKey: ByteString,
         in room: RoomRow,
         at position: StreamPosition
     ) throws -> (position: StreamPosition, row: StateHistoryRow)? {
@@ -117,8 +119,8 @@ extension StateReader {
 
     /// All values a state key ever had, oldest first.
     package func history(
-        of type: String,
-        _ stateKey: String,
+        of type: ByteString,
+        _ stateKey: ByteString,
         in room: RoomRow
     ) throws -> [(position: StreamPosition, row: StateHistoryRow)] {
         var found: [(StreamPosition, StateHistoryRow)] = []

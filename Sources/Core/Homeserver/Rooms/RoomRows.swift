@@ -1,4 +1,5 @@
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -8,9 +9,9 @@ package struct RoomRow: Row {
     package var number: UInt64
     package var version: String
     package var keyID: UInt64
-    package var creator: String
+    package var creator: UserID
 
-    package init(number: UInt64, version: String, keyID: UInt64, creator: String) {
+    package init(number: UInt64, version: String, keyID: UInt64, creator: UserID) {
         self.number = number
         self.version = version
         self.keyID = keyID
@@ -32,7 +33,7 @@ package struct RoomRow: Row {
 
 /// What changes with every event of a room.
 package struct RoomHeadRow: Row {
-    package var lastEventID: String
+    package var lastEventID: EventID?
     package var depth: UInt64
     package var lastPosition: StreamPosition
     /// Log index of the entry that last changed a receipt; zero for none.
@@ -44,7 +45,7 @@ package struct RoomHeadRow: Row {
 
     package static let version: UInt8 = 3
 
-    package init(lastEventID: String, depth: UInt64, lastPosition: StreamPosition) {
+    package init(lastEventID: EventID?, depth: UInt64, lastPosition: StreamPosition) {
         self.lastEventID = lastEventID
         self.depth = depth
         self.lastPosition = lastPosition
@@ -52,7 +53,7 @@ package struct RoomHeadRow: Row {
         isPublic = false
     }
     package func encode(into writer: inout ByteWriter) {
-        writer.string(lastEventID)
+        writer.stringOrEmpty(lastEventID)
         writer.varint(depth)
         writer.u64(lastPosition.raw)
         writer.u64(lastReceipt.raw)
@@ -61,7 +62,7 @@ package struct RoomHeadRow: Row {
         writer.varint(lastRelated.raw)
     }
     package init(from reader: inout ByteReader) throws(DecodeError) {
-        lastEventID = try reader.string()
+        lastEventID = try reader.stringOrNil()
         depth = try reader.varint()
         lastPosition = StreamPosition(try reader.u64())
         lastReceipt = LogIndex(try reader.u64())
@@ -141,9 +142,9 @@ extension StateRow {
 /// What a state key was set to at a position: the event, and the one word visibility needs
 /// (`membership` of a member event, the setting of a history visibility event).
 package struct StateHistoryRow: Row {
-    package var eventID: String
+    package var eventID: EventID
     package var word: String
-    package init(eventID: String, word: String) {
+    package init(eventID: EventID, word: String) {
         self.eventID = eventID
         self.word = word
     }
@@ -159,9 +160,9 @@ package struct StateHistoryRow: Row {
 
 /// Which state key the event at a position set.
 package struct StateLogRow: Row {
-    package var type: String
-    package var stateKey: String
-    package init(type: String, stateKey: String) {
+    package var type: ByteString
+    package var stateKey: ByteString
+    package init(type: ByteString, stateKey: ByteString) {
         self.type = type
         self.stateKey = stateKey
     }
@@ -176,7 +177,7 @@ package struct StateLogRow: Row {
 }
 
 extension StateKeys {
-    package func roomByID(_ roomID: String) -> RowKey<RoomRow> {
+    package func roomByID(_ roomID: RoomID) -> RowKey<RoomRow> {
         RowKey(key(.roomByID).last(roomID))
     }
     package var rooms: RowPrefix<RoomRow> { RowPrefix(key(.roomByID)) }
@@ -189,25 +190,25 @@ extension StateKeys {
     package func timeline(_ room: UInt64) -> RowPrefix<TimelineRow> {
         RowPrefix(key(.timeline).u64(room))
     }
-    package func event(_ eventID: String) -> RowKey<EventLocationRow> {
+    package func event(_ eventID: EventID) -> RowKey<EventLocationRow> {
         RowKey(key(.eventByID).last(eventID))
     }
     package func currentState(
         _ room: UInt64,
-        _ type: String,
-        _ stateKey: String
+        _ type: ByteString,
+        _ stateKey: ByteString
     ) -> RowKey<StateRow> {
         RowKey(key(.currentState).u64(room).text(type).last(stateKey))
     }
     /// The whole current state of a room, or that of one type.
-    package func currentState(_ room: UInt64, type: String? = nil) -> RowPrefix<StateRow> {
+    package func currentState(_ room: UInt64, type: ByteString? = nil) -> RowPrefix<StateRow> {
         let all = key(.currentState).u64(room)
         return RowPrefix(type.map { all.text($0) } ?? all)
     }
     package func stateHistory(
         _ room: UInt64,
-        _ type: String,
-        _ stateKey: String,
+        _ type: ByteString,
+        _ stateKey: ByteString,
         _ position: StreamPosition
     ) -> RowKey<StateHistoryRow> {
         RowKey(key(.stateHistory).u64(room).text(type).text(stateKey).u64(position.raw))
@@ -215,13 +216,14 @@ extension StateKeys {
     /// What one state key ever held.
     package func stateHistory(
         _ room: UInt64,
-        _ type: String,
-        _ stateKey: String
+        _ type: ByteString,
+        _ stateKey: ByteString
     ) -> RowPrefix<StateHistoryRow> {
         RowPrefix(key(.stateHistory).u64(room).text(type).text(stateKey))
     }
     /// What all state keys of a room ever held, or those of one type.
-    package func stateHistory(_ room: UInt64, type: String? = nil) -> RowPrefix<StateHistoryRow> {
+    package func stateHistory(_ room: UInt64, type: ByteString? = nil) -> RowPrefix<StateHistoryRow>
+    {
         let all = key(.stateHistory).u64(room)
         return RowPrefix(type.map { all.text($0) } ?? all)
     }

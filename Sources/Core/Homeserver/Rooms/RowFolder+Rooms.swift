@@ -4,17 +4,17 @@ import Projections
 
 extension RowFolder {
     /// Rooms never change their number, version or key, so a row that was read stays known.
-    mutating func room(_ roomID: String) throws -> RoomRow? {
-        if let known = rooms[RoomID(trusted: roomID)] { return known }
+    mutating func room(_ roomID: RoomID) throws -> RoomRow? {
+        if let known = rooms[roomID] { return known }
         guard let found = try self[keys.roomByID(roomID)] else { return nil }
-        rooms[RoomID(trusted: roomID)] = found
+        rooms[roomID] = found
         return found
     }
 
-    mutating func begin(_ roomID: String, _ room: RoomRow) {
-        rooms[RoomID(trusted: roomID)] = room
+    mutating func begin(_ roomID: RoomID, _ room: RoomRow) {
+        rooms[roomID] = room
         put(keys.roomByID(roomID), room)
-        setHead(room.number, RoomHeadRow(lastEventID: "", depth: 0, lastPosition: .zero))
+        setHead(room.number, RoomHeadRow(lastEventID: nil, depth: 0, lastPosition: .zero))
     }
 
     mutating func head(_ room: UInt64) throws -> RoomHeadRow? {

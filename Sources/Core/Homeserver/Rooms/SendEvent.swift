@@ -1,14 +1,14 @@
-import MatrixModel
+package import MatrixModel
 package import MatrixRules
 package import Primitives
 
 /// One event for one room: a message, a state event, a redaction, or a change of membership.
 package struct SendEvent: CommandPayload {
-    package var roomID: String
-    package var sender: String
+    package var roomID: RoomID
+    package var sender: UserID
     package var senderKeyID: UInt64
-    package var deviceID: String?
-    package var transactionID: String?
+    package var deviceID: DeviceID?
+    package var transactionID: ByteString?
     package var draft: EventIntent
     /// Answer with the room (join, leave, …) instead of the event.
     package var answersRoom: Bool
@@ -18,11 +18,11 @@ package struct SendEvent: CommandPayload {
     package var requiredMemberships: [Membership]
 
     package init(
-        roomID: String,
-        sender: String,
+        roomID: RoomID,
+        sender: UserID,
         senderKeyID: UInt64,
-        deviceID: String? = nil,
-        transactionID: String? = nil,
+        deviceID: DeviceID? = nil,
+        transactionID: ByteString? = nil,
         draft: EventIntent,
         answersRoom: Bool = false,
         isDirect: Bool = false,
@@ -70,7 +70,7 @@ package struct SendEvent: CommandPayload {
     }
 
     /// The room's head stands for its rows.
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
     package var relieves: Bool { draft.redacts != nil }
     package var largestContent: Int { draft.content.count }
 
@@ -102,7 +102,10 @@ package struct SendEvent: CommandPayload {
         switch try decider.append(draft, by: author, to: &head, context) {
         case .failure(let refusal): return refusal.decision(in: head)
         case .success(let facts):
-            return .append(facts, answersRoom ? .room(roomID) : .event(head.lastEventID))
+            guard !answersRoom, let eventID = head.lastEventID else {
+                return .append(facts, .room(roomID))
+            }
+            return .append(facts, .event(eventID))
         }
     }
 
@@ -112,14 +115,14 @@ package struct SendEvent: CommandPayload {
     }
 
     /// The users whose membership `check` reads.
-    private var checkedMembers: [String] {
+    private var checkedMembers: [UserID] {
         guard draft.type == "m.room.member", let target = draft.stateKey else { return [sender] }
-        return [sender, target]
+        return [sender, UserID(trusted: target.raw)]
     }
 
     /// Whether the event changes the sender's own membership and nothing else.
     private var changesOnlyOwnMembership: Bool {
-        draft.type == "m.room.member" && draft.stateKey?.sameBytes(as: sender) == true
+        draft.type == "m.room.member" && draft.stateKey == ByteString(sender)
             && draft.redacts == nil && draft.relation == nil
     }
 
@@ -128,7 +131,7 @@ package struct SendEvent: CommandPayload {
         in decider: inout Decider
     ) throws -> Check {
         // The authorization rules have exceptions to this rule for events that servers generate.
-        guard head.membership(of: UserID(trusted: sender)) == .join || changesOnlyOwnMembership
+        guard head.membership(of: sender) == .join || changesOnlyOwnMembership
         else { return .refused(.forbidden("You are not a member of this room")) }
         if let target = draft.redacts {
             guard let event = try decider.placed(target, in: roomID) else {
@@ -136,8 +139,8 @@ package struct SendEvent: CommandPayload {
             }
             guard
                 head.power?.permitsRedaction(
-                    by: UserID(trusted: sender),
-                    of: UserID(trusted: event.sender)
+                    by: sender,
+                    of: event.sender
                 ) == true
             else { return .refused(.forbidden("You do not have permission to redact this event")) }
             if event.slot == StateSlot("m.room.create"), !head.version.redactionSparesCreate {
@@ -150,21 +153,21 @@ package struct SendEvent: CommandPayload {
         // key, regardless of power level.
         if draft.type == "m.room.aliases",
             head.power?.permits(
-                UserID(trusted: sender),
-                sending: draft.type,
+                sender,
+                sending: draft.type.raw,
                 isState: draft.stateKey != nil
             ) != true
         {
             return .refused(.forbidden("Your power level is too low to send m.room.aliases"))
         }
         guard draft.type == "m.room.member", let target = draft.stateKey else { return .allowed }
-        let now = head.membership(of: UserID(trusted: target))
+        let now = head.membership(of: UserID(trusted: target.raw))
         if !requiredMemberships.isEmpty, !requiredMemberships.contains(now) {
             return .refused(
                 .forbidden("This action is not allowed while the user's membership is \(now.word)")
             )
         }
-        if answersRoom, target == sender, now == .join,
+        if answersRoom, target == ByteString(sender), now == .join,
             let content = try? JSONDocument(parsing: draft.content).root,
             content["membership"]?.isString("join") == true
         {

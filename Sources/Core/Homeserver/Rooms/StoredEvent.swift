@@ -1,12 +1,12 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// A reference from one event to another (`m.relates_to`), extracted by the leader so that no
 /// fold needs the content.
 package struct Relation: Hashable, Sendable {
-    package var kind: String
-    package var eventID: String
-    package init(kind: String, eventID: String) {
+    package var kind: ByteString
+    package var eventID: EventID
+    package init(kind: ByteString, eventID: EventID) {
         self.kind = kind
         self.eventID = eventID
     }
@@ -15,20 +15,20 @@ package struct Relation: Hashable, Sendable {
 /// One event as it lies in the log: envelope in the clear, content in up to three parts
 /// (architecture 2.6). All byte parts are canonical JSON objects or sealed forms of them.
 package struct StoredEvent: Hashable, Sendable {
-    package var eventID: String
-    package var type: String
-    package var stateKey: String?
-    package var sender: String
-    /// Milliseconds since 1970, the sender's server's wall clock.
-    package var originServerTimestamp: UInt64
+    package var eventID: EventID
+    package var type: ByteString
+    package var stateKey: ByteString?
+    package var sender: UserID
+    /// The time at which the sender's server created the event.
+    package var originServerTimestamp: WallTime
     package var depth: UInt64
-    package var previousEvents: [String]
-    package var authEvents: [String]
+    package var previousEvents: [EventID]
+    package var authEvents: [EventID]
     /// SHA-256 of the event without hashes and signatures.
     package var contentHash: [UInt8]
     /// Ed25519 over the redacted event; 64 bytes.
     package var signature: [UInt8]
-    package var signingKeyID: String
+    package var signingKeyID: ByteString
     /// What authorization needs to read: a JSON object, `{}` when nothing is clear.
     package var clear: [UInt8]
     /// Salt and content sealed under the sender's key; empty when only clear parts exist.
@@ -39,37 +39,37 @@ package struct StoredEvent: Hashable, Sendable {
     package var subjectKeyID: UInt64
     package var relation: Relation?
     /// The event this one redacts (`m.room.redaction`).
-    package var redacts: String?
+    package var redacts: EventID?
     /// Set once another event redacted this one: only `clear`, itself redacted, is served then.
-    package var redactedBy: String?
+    package var redactedBy: EventID?
     /// The device and transaction that sent it: echoed to that device only.
-    package var device: String?
-    package var transactionID: String?
+    package var device: DeviceID?
+    package var transactionID: ByteString?
     /// Bytes of the content before sealing.
     package var contentSize: UInt32
 
     package init(
-        eventID: String,
-        type: String,
-        stateKey: String?,
-        sender: String,
-        originServerTimestamp: UInt64,
+        eventID: EventID,
+        type: ByteString,
+        stateKey: ByteString?,
+        sender: UserID,
+        originServerTimestamp: WallTime,
         depth: UInt64,
-        previousEvents: [String],
-        authEvents: [String],
+        previousEvents: [EventID],
+        authEvents: [EventID],
         contentHash: [UInt8],
         signature: [UInt8],
-        signingKeyID: String,
+        signingKeyID: ByteString,
         clear: [UInt8],
         senderSealed: [UInt8],
         senderKeyID: UInt64,
         subjectSealed: [UInt8] = [],
         subjectKeyID: UInt64 = 0,
         relation: Relation? = nil,
-        redacts: String? = nil,
-        redactedBy: String? = nil,
-        device: String? = nil,
-        transactionID: String? = nil,
+        redacts: EventID? = nil,
+        redactedBy: EventID? = nil,
+        device: DeviceID? = nil,
+        transactionID: ByteString? = nil,
         contentSize: UInt32
     ) {
         self.eventID = eventID
@@ -143,7 +143,7 @@ package struct StoredEvent: Hashable, Sendable {
         type = try reader.string()
         stateKey = try reader.optionalString()
         sender = try reader.string()
-        originServerTimestamp = try reader.varint()
+        originServerTimestamp = try reader.wallTime()
         depth = try reader.varint()
         previousEvents = try reader.strings(limit: 20)
         authEvents = try reader.strings(limit: 20)
@@ -155,7 +155,7 @@ package struct StoredEvent: Hashable, Sendable {
         senderKeyID = try reader.varint()
         subjectSealed = Array(try reader.blob())
         subjectKeyID = try reader.varint()
-        if let kind = try reader.optionalString() {
+        if let kind: ByteString = try reader.optionalString() {
             relation = Relation(kind: kind, eventID: try reader.string())
         }
         redacts = try reader.optionalString()

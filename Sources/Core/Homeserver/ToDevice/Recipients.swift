@@ -1,4 +1,6 @@
 import KeyValue
+import MatrixModel
+import Primitives
 import Projections
 
 /// What a leader remembers of those who are written to: a room's keys go to the same devices again and again, and none
@@ -26,16 +28,16 @@ struct Recipients: Sendable {
         }
     }
 
-    private var known: [String: Recipient] = [:]
+    private var known: [UserID: Recipient] = [:]
 
-    subscript(userID: String) -> Recipient? { known[userID] }
+    subscript(userID: UserID) -> Recipient? { known[userID] }
 
-    mutating func keep(_ recipient: Recipient, _ userID: String) {
+    mutating func keep(_ recipient: Recipient, _ userID: UserID) {
         if known.count >= Self.max { known.removeAll() }
         known[userID] = recipient
     }
 
-    mutating func forget(_ userID: String) {
+    mutating func forget(_ userID: UserID) {
         if !known.isEmpty { known[userID] = nil }
     }
 
@@ -74,11 +76,11 @@ extension Recipients.Load {
 
 extension Decider {
     /// The ID of the key for what a user is sent; nil where there is no account, or none any more.
-    mutating func recipientKeyID(_ userID: String) throws -> UInt64? {
+    mutating func recipientKeyID(_ userID: UserID) throws -> UInt64? {
         if let known = recipients[userID] { return known.keyID }
         guard let account = try rows.account(userID), !account.isDeactivated else { return nil }
         // Not while something of theirs changes: the rows say what was.
-        if busy[userID] == nil {
+        if busy[ByteString(userID)] == nil {
             recipients.keep(Recipients.Recipient(keyID: account.keyID), userID)
         }
         return account.keyID

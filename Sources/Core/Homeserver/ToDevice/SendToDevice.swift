@@ -1,5 +1,5 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Sends a message to devices of one user. Whoever sends to several sends one of these to each, so that
@@ -18,23 +18,23 @@ package struct SendToDevice: CommandPayload {
     /// Of one command: each has a place of its own in the entry.
     package static let messagesMax = 1_000
     /// To every device that the user has.
-    package static let everyDevice = "*"
+    package static let everyDevice = DeviceID(trusted: "*")
 
     package struct Message: Hashable, Sendable {
-        package var deviceID: String
+        package var deviceID: DeviceID
         /// A JSON object.
         package var content: [UInt8]
-        package init(deviceID: String, content: [UInt8]) {
+        package init(deviceID: DeviceID, content: [UInt8]) {
             self.deviceID = deviceID
             self.content = content
         }
     }
 
-    package var sender: String
-    package var target: String
-    package var type: String
+    package var sender: UserID
+    package var target: UserID
+    package var type: ByteString
     package var messages: [Message]
-    package init(sender: String, target: String, type: String, messages: [Message]) {
+    package init(sender: UserID, target: UserID, type: ByteString, messages: [Message]) {
         self.sender = sender
         self.target = target
         self.type = type
@@ -71,7 +71,7 @@ package struct SendToDevice: CommandPayload {
     }
 
     /// What is under way is not counted yet: a few may pass the cap together.
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     package func decide(
         in decider: inout Decider,
@@ -87,7 +87,7 @@ package struct SendToDevice: CommandPayload {
         case .destroyed, .lost: return nobody
         }
         var deliveries: [ToDeviceSent.Delivery] = []
-        var loads: [String: Recipients.Load] = [:]
+        var loads: [DeviceID: Recipients.Load] = [:]
         for message in messages {
             let devices =
                 if message.deviceID == Self.everyDevice {
@@ -121,7 +121,7 @@ package struct SendToDevice: CommandPayload {
 
     /// What makes room: the oldest messages of whoever fills most of the inbox.
     private func tooMany(
-        for device: String,
+        for device: DeviceID,
         _ load: Recipients.Load,
         in decider: inout Decider
     ) throws -> [ToDevicePlace] {
@@ -134,7 +134,7 @@ package struct SendToDevice: CommandPayload {
             return []
         }
         // All are looked at: the oldest may be a friend's, with a stranger's flood behind them.
-        var senders: [String: Sender] = [:]
+        var senders: [UserID: Sender] = [:]
         try decider.rows.toDevice(target, device) { position, row in
             senders[row.sender, default: Sender()].add(position, bytes: row.sealed.count)
         }

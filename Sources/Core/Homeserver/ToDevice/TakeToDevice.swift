@@ -1,3 +1,4 @@
+package import MatrixModel
 package import Primitives
 import Projections
 
@@ -6,9 +7,9 @@ package struct TakeToDevice: CommandPayload {
     /// Of one command.
     package static let placesMax = 500
 
-    package var userID: String
+    package var userID: UserID
     package var places: [ToDevicePlace]
-    package init(userID: String, places: [ToDevicePlace]) {
+    package init(userID: UserID, places: [ToDevicePlace]) {
         self.userID = userID
         self.places = places
     }
@@ -26,7 +27,7 @@ package struct TakeToDevice: CommandPayload {
         places = try reader.places()
     }
 
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
     package var relieves: Bool { true }
 
     package func decide(
@@ -47,10 +48,10 @@ package struct TakeToDevice: CommandPayload {
 package struct ToDeviceTaken: FactPayload {
     package static var kind: UInt8 { 47 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var places: [ToDevicePlace]
 
-    package init(userID: String, places: [ToDevicePlace]) {
+    package init(userID: UserID, places: [ToDevicePlace]) {
         self.userID = userID
         self.places = places
     }

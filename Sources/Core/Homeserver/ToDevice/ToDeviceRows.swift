@@ -1,15 +1,16 @@
 package import Encryption
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
 /// A message that waits for one device.
 package struct ToDeviceRow: Row {
-    package var sender: String
-    package var type: String
+    package var sender: UserID
+    package var type: ByteString
     /// The content, under the key of whom it is for.
     package var sealed: [UInt8]
-    package init(sender: String, type: String, sealed: [UInt8]) {
+    package init(sender: UserID, type: ByteString, sealed: [UInt8]) {
         self.sender = sender
         self.type = type
         self.sealed = sealed
@@ -30,28 +31,28 @@ package struct ToDeviceRow: Row {
 extension StateKeys {
     /// In the order in which they came.
     func toDevice(
-        _ user: String,
-        _ device: String,
+        _ user: UserID,
+        _ device: DeviceID,
         _ position: StreamPosition
     ) -> RowKey<ToDeviceRow> {
         RowKey(key(.toDevice).text(user).text(device).u64(position.raw))
     }
-    func toDevice(_ user: String, _ device: String) -> RowPrefix<ToDeviceRow> {
+    func toDevice(_ user: UserID, _ device: DeviceID) -> RowPrefix<ToDeviceRow> {
         RowPrefix(key(.toDevice).text(user).text(device))
     }
 }
 
 extension ItemBinding {
-    package static func toDevice(_ user: String, _ type: String) -> ItemBinding {
-        ItemBinding(user: user, kind: .toDevice, name: type)
+    package static func toDevice(_ user: UserID, _ type: ByteString) -> ItemBinding {
+        ItemBinding(user: user.raw, kind: .toDevice, name: type.raw)
     }
 }
 
 extension StateReader {
     /// What waits for a device, the oldest first. `body` returns false to stop.
     package func toDevice(
-        _ user: String,
-        _ device: String,
+        _ user: UserID,
+        _ device: DeviceID,
         _ body: (_ position: StreamPosition, _ row: ToDeviceRow) throws -> Bool
     ) throws {
         try rows(keys.toDevice(user, device)) { key, row in
@@ -63,8 +64,8 @@ extension StateReader {
     /// How many bytes those of these messages have that are still there. They lie side by side, or nearly: one walk
     /// over them costs far less than to look each of them up.
     func toDeviceBytes(
-        _ user: String,
-        _ device: String,
+        _ user: UserID,
+        _ device: DeviceID,
         at positions: [StreamPosition]
     ) throws -> [StreamPosition: Int] {
         guard let first = positions.min(), let last = positions.max() else { return [:] }

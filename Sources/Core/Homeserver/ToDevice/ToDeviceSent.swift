@@ -1,12 +1,12 @@
-import MatrixModel
+package import MatrixModel
 package import Primitives
 import Projections
 
 /// One message among those that wait for a user's devices.
 package struct ToDevicePlace: Hashable, Sendable {
-    package var deviceID: String
+    package var deviceID: DeviceID
     package var position: StreamPosition
-    package init(deviceID: String, position: StreamPosition) {
+    package init(deviceID: DeviceID, position: StreamPosition) {
         self.deviceID = deviceID
         self.position = position
     }
@@ -36,9 +36,9 @@ extension ByteReader {
 /// Messages for devices of one user, each sealed under that user's key.
 package struct ToDeviceSent: FactPayload {
     package struct Delivery: Hashable, Sendable {
-        package var deviceIDs: [String]
+        package var deviceIDs: [DeviceID]
         package var sealed: [UInt8]
-        package init(deviceIDs: [String], sealed: [UInt8]) {
+        package init(deviceIDs: [DeviceID], sealed: [UInt8]) {
             self.deviceIDs = deviceIDs
             self.sealed = sealed
         }
@@ -46,17 +46,17 @@ package struct ToDeviceSent: FactPayload {
 
     package static var kind: UInt8 { 46 }
     package static var retention: Retention { .passing }
-    package var userID: String
-    package var sender: String
-    package var type: String
+    package var userID: UserID
+    package var sender: UserID
+    package var type: ByteString
     package var deliveries: [Delivery]
     /// What had to make room.
     package var dropped: [ToDevicePlace]
 
     package init(
-        userID: String,
-        sender: String,
-        type: String,
+        userID: UserID,
+        sender: UserID,
+        type: ByteString,
         deliveries: [Delivery],
         dropped: [ToDevicePlace]
     ) {
@@ -128,13 +128,13 @@ extension RowFolder {
     /// Counts each message once, however often it is taken.
     mutating func removeWaiting(
         _ places: [ToDevicePlace],
-        of user: String,
+        of user: UserID,
         isDropped: Bool
     ) throws {
         var dropped = 0
         var rest = places[...]
         while let deviceID = rest.first?.deviceID {
-            let run = rest.prefix { $0.deviceID.sameBytes(as: deviceID) }
+            let run = rest.prefix { $0.deviceID == deviceID }
             rest = rest.dropFirst(run.count)
             let device = DevicePlace(userID: user, deviceID: deviceID)
             guard let since = try tally(device)?.since else { continue }

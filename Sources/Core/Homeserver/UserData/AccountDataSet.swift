@@ -1,16 +1,17 @@
+package import MatrixModel
 package import Primitives
 import Projections
 
-/// One item of account data, sealed; `roomID` is empty for global items.
+/// One item of account data, sealed; `roomID` is nil for global items.
 package struct AccountDataSet: FactPayload {
     package static var kind: UInt8 { 37 }
     package static var retention: Retention { .passing }
-    package var userID: String
-    package var roomID: String
-    package var type: String
+    package var userID: UserID
+    package var roomID: RoomID?
+    package var type: ByteString
     package var sealed: [UInt8]
 
-    package init(userID: String, roomID: String, type: String, sealed: [UInt8]) {
+    package init(userID: UserID, roomID: RoomID?, type: ByteString, sealed: [UInt8]) {
         self.userID = userID
         self.roomID = roomID
         self.type = type
@@ -19,14 +20,14 @@ package struct AccountDataSet: FactPayload {
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
-        writer.string(roomID)
+        writer.stringOrEmpty(roomID)
         writer.string(type)
         writer.blob(sealed)
     }
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
-        roomID = try reader.string()
+        roomID = try reader.stringOrNil()
         type = try reader.string()
         sealed = Array(try reader.blob())
     }
@@ -46,9 +47,9 @@ package struct AccountDataSet: FactPayload {
         var tally = try rows[tallyKey] ?? AccountDataTallyRow()
         tally.replace(before?.sealed.count, with: sealed.count)
         rows.put(tallyKey, tally)
-        let isWish = roomID.isEmpty && Self.wishes.contains(type)
+        let isWish = roomID == nil && Self.wishes.contains(type)
         rows.note(.user(userID: userID, isWish ? .wishes : .accountData))
     }
 
-    private static let wishes: Set<String> = ["m.push_rules", "m.ignored_user_list"]
+    private static let wishes: Set<ByteString> = ["m.push_rules", "m.ignored_user_list"]
 }

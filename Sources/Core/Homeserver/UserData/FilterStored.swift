@@ -1,14 +1,15 @@
+package import MatrixModel
 package import Primitives
 
 /// A sync filter, sealed.
 package struct FilterStored: FactPayload {
     package static var kind: UInt8 { 38 }
     package static var retention: Retention { .passing }
-    package var userID: String
+    package var userID: UserID
     package var filterID: String
     package var sealed: [UInt8]
 
-    package init(userID: String, filterID: String, sealed: [UInt8]) {
+    package init(userID: UserID, filterID: String, sealed: [UInt8]) {
         self.userID = userID
         self.filterID = filterID
         self.sealed = sealed

@@ -1,5 +1,5 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Sets one item of account data.
@@ -9,19 +9,19 @@ package struct SetAccountData: CommandPayload {
     /// Sealed. All of it is told in a first sync.
     package static let bytesMax = 8 << 20
 
-    package var userID: String
-    /// Empty for global items.
-    package var roomID: String
-    package var type: String
+    package var userID: UserID
+    /// Nil for global items.
+    package var roomID: RoomID?
+    package var type: ByteString
     /// A JSON object.
     package var content: [UInt8]
     /// The item that `content` was made from, by the log index that set it; zero where there was none.
     /// If it is another one by now, nothing happens. Nil takes the place of any.
     package var replacing: LogIndex?
     package init(
-        userID: String,
-        roomID: String,
-        type: String,
+        userID: UserID,
+        roomID: RoomID?,
+        type: ByteString,
         content: [UInt8],
         replacing: LogIndex? = nil
     ) {
@@ -37,7 +37,7 @@ package struct SetAccountData: CommandPayload {
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(userID)
-        writer.string(roomID)
+        writer.stringOrEmpty(roomID)
         writer.string(type)
         writer.blob(content)
         writer.basis(replacing)
@@ -45,7 +45,7 @@ package struct SetAccountData: CommandPayload {
 
     package init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
-        roomID = try reader.string()
+        roomID = try reader.stringOrNil()
         type = try reader.string()
         content = Array(try reader.blob())
         replacing = try reader.basis()
@@ -54,10 +54,10 @@ package struct SetAccountData: CommandPayload {
     package var bytesRecorded: Int { content.count + Command.bytesAround }
 
     /// Entries under way are not counted yet: a few may pass the cap together.
-    package var scopes: [String] { [] }
+    package var scopes: [ByteString] { [] }
 
     /// Only who replaces what they read has to wait for an entry under way that sets the item.
-    private var item: String { "\(userID)\u{0}\(roomID)\u{0}\(type)" }
+    private var item: ByteString { "\(userID)\u{0}\(roomID?.raw ?? "")\u{0}\(type)" }
 
     package func decide(
         in decider: inout Decider,

@@ -1,14 +1,14 @@
 import Encryption
-import MatrixModel
+package import MatrixModel
 package import Primitives
 
 /// Keeps a filter for `/sync` under an ID that the gateway made.
 package struct StoreFilter: CommandPayload {
-    package var userID: String
+    package var userID: UserID
     package var filterID: String
     /// A JSON object.
     package var content: [UInt8]
-    package init(userID: String, filterID: String, content: [UInt8]) {
+    package init(userID: UserID, filterID: String, content: [UInt8]) {
         self.userID = userID
         self.filterID = filterID
         self.content = content
@@ -28,7 +28,7 @@ package struct StoreFilter: CommandPayload {
         content = Array(try reader.blob())
     }
 
-    package var scopes: [String] { [userID] }
+    package var scopes: [ByteString] { [ByteString(userID)] }
 
     package func decide(
         in decider: inout Decider,

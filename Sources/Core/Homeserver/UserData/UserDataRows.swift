@@ -1,5 +1,6 @@
 package import Encryption
 import Keyspace
+package import MatrixModel
 package import Primitives
 package import Projections
 
@@ -28,88 +29,99 @@ package struct AccountDataTallyRow: Row {
     }
 }
 
+extension RoomID {
+    /// Wraps the room of an account data key. Returns nil for global data, whose room is empty.
+    fileprivate init?(stored text: String) {
+        guard !text.isEmpty else { return nil }
+        self.init(trusted: text)
+    }
+}
+
 extension StateKeys {
     package func accountData(
-        _ user: String,
-        _ room: String,
-        _ type: String
+        _ user: UserID,
+        _ room: RoomID?,
+        _ type: ByteString
     ) -> RowKey<SealedRow> {
-        RowKey(key(.accountData).text(user).text(room).last(type))
+        RowKey(key(.accountData).text(user).text(room?.raw ?? "").last(type))
     }
-    package func accountData(_ user: String) -> RowPrefix<SealedRow> {
+    package func accountData(_ user: UserID) -> RowPrefix<SealedRow> {
         RowPrefix(key(.accountData).text(user))
     }
-    package func accountData(_ user: String, _ room: String) -> RowPrefix<SealedRow> {
-        RowPrefix(key(.accountData).text(user).text(room))
+    package func accountData(_ user: UserID, _ room: RoomID?) -> RowPrefix<SealedRow> {
+        RowPrefix(key(.accountData).text(user).text(room?.raw ?? ""))
     }
     /// Items by the index that set them: a sync reads those that are new and no others.
     package func accountDataLog(
-        _ user: String,
+        _ user: UserID,
         _ index: LogIndex,
-        _ room: String,
-        _ type: String
+        _ room: RoomID?,
+        _ type: ByteString
     ) -> RowKey<BareRow> {
-        RowKey(key(.accountDataLog).text(user).u64(index.raw).text(room).last(type))
+        RowKey(key(.accountDataLog).text(user).u64(index.raw).text(room?.raw ?? "").last(type))
     }
-    package func accountDataLog(_ user: String, from index: LogIndex) -> RowKey<BareRow> {
+    package func accountDataLog(_ user: UserID, from index: LogIndex) -> RowKey<BareRow> {
         RowKey(key(.accountDataLog).text(user).u64(index.raw))
     }
-    package func accountDataLog(_ user: String) -> RowPrefix<BareRow> {
+    package func accountDataLog(_ user: UserID) -> RowPrefix<BareRow> {
         RowPrefix(key(.accountDataLog).text(user))
     }
-    package func accountDataTally(_ user: String) -> RowKey<AccountDataTallyRow> {
+    package func accountDataTally(_ user: UserID) -> RowKey<AccountDataTallyRow> {
         RowKey(key(.accountDataTally).last(user))
     }
-    package func filter(_ user: String, _ id: String) -> RowKey<SealedRow> {
+    package func filter(_ user: UserID, _ id: String) -> RowKey<SealedRow> {
         RowKey(key(.filter).text(user).last(id))
     }
-    package func filters(_ user: String) -> RowPrefix<SealedRow> {
+    package func filters(_ user: UserID) -> RowPrefix<SealedRow> {
         RowPrefix(key(.filter).text(user))
     }
 }
 
 extension ItemBinding {
-    package static func filter(_ user: String, _ id: String) -> ItemBinding {
-        ItemBinding(user: user, kind: .filter, name: id)
+    package static func filter(_ user: UserID, _ id: String) -> ItemBinding {
+        ItemBinding(user: user.raw, kind: .filter, name: id)
     }
-    /// `roomID` is empty for global account data.
+    /// `roomID` is nil for global account data.
     package static func accountData(
-        _ user: String,
-        _ roomID: String,
-        _ type: String
+        _ user: UserID,
+        _ roomID: RoomID?,
+        _ type: ByteString
     ) -> ItemBinding {
-        roomID.isEmpty
-            ? ItemBinding(user: user, kind: .accountData, name: type)
-            : ItemBinding(user: user, kind: .roomAccountData, name: roomID + "\u{0}" + type)
+        guard let roomID else {
+            return ItemBinding(user: user.raw, kind: .accountData, name: type.raw)
+        }
+        return ItemBinding(user: user.raw, kind: .roomAccountData, name: "\(roomID)\u{0}\(type)")
     }
 }
 
 extension StateReader {
-    /// `roomID` is empty for global account data.
+    /// `roomID` is nil for global account data.
     package func accountData(
-        _ user: String,
-        _ roomID: String,
-        _ type: String
+        _ user: UserID,
+        _ roomID: RoomID?,
+        _ type: ByteString
     ) throws -> SealedRow? {
         try self[keys.accountData(user, roomID, type)]
     }
 
-    /// Global account data when `roomID` is empty, else that room's.
+    /// Global account data when `roomID` is nil, else that room's.
     package func accountData(
-        _ user: String,
-        _ roomID: String
-    ) throws -> [(type: String, row: SealedRow)] {
+        _ user: UserID,
+        _ roomID: RoomID?
+    ) throws -> [(type: ByteString, row: SealedRow)] {
         try named(keys.accountData(user, roomID)).map { ($0.name, $0.row) }
     }
 
-    /// An item of account data; its room is empty for a global one.
-    package typealias AccountDataItem = (roomID: String, type: String, row: SealedRow)
+    /// An item of account data; its room is nil for a global one.
+    package typealias AccountDataItem = (roomID: RoomID?, type: ByteString, row: SealedRow)
 
     /// All account data of a user, of all rooms.
-    package func accountData(_ user: String) throws -> [AccountDataItem] {
+    package func accountData(_ user: UserID) throws -> [AccountDataItem] {
         var found: [AccountDataItem] = []
         try rows(keys.accountData(user)) { key, row in
-            if let room = key.text(), let type = key.last() { found.append((room, type, row)) }
+            if let room = key.text(), let type = key.last(as: ByteString.self) {
+                found.append((RoomID(stored: room), type, row))
+            }
             return true
         }
         return found
@@ -117,14 +129,14 @@ extension StateReader {
 
     /// What was set of it after `index`, in the order in which it was.
     package func accountData(
-        _ user: String,
+        _ user: UserID,
         since index: LogIndex
     ) throws -> [AccountDataItem] {
-        var set: [(room: String, type: String)] = []
+        var set: [(room: RoomID?, type: ByteString)] = []
         let first = keys.accountDataLog(user, from: index.next)
         try scan(keys.accountDataLog(user), from: first) { key, _ in
-            if key.u64() != nil, let room = key.text(), let type = key.last() {
-                set.append((room, type))
+            if key.u64() != nil, let room = key.text(), let type = key.last(as: ByteString.self) {
+                set.append((RoomID(stored: room), type))
             }
             return true
         }
@@ -133,15 +145,15 @@ extension StateReader {
         }
     }
 
-    package func accountDataTally(_ user: String) throws -> AccountDataTallyRow {
+    package func accountDataTally(_ user: UserID) throws -> AccountDataTallyRow {
         try self[keys.accountDataTally(user)] ?? AccountDataTallyRow()
     }
 
-    package func filter(_ user: String, _ id: String) throws -> SealedRow? {
+    package func filter(_ user: UserID, _ id: String) throws -> SealedRow? {
         try self[keys.filter(user, id)]
     }
 
-    package func filterCount(_ user: String) throws -> Int {
+    package func filterCount(_ user: UserID) throws -> Int {
         var count = 0
         try scan(keys.filters(user)) { _, _ in
             count += 1

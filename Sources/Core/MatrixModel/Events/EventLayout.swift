@@ -1,3 +1,5 @@
+import Primitives
+
 /// Writes a PDU's fields straight into canonical JSON: the keys are known, so their order is.
 ///
 ///     auth_events content depth

@@ -1,3 +1,5 @@
+import Primitives
+
 extension PDU {
     private func layout(_ version: RoomVersion) -> EventLayout {
         let namesItsRoom = version.roomIDIsCreateHash && type == "m.room.create"

@@ -1,3 +1,5 @@
+import Primitives
+
 /// The place a state event fills: its type and state key, compared byte by byte. A dictionary
 /// keyed by `String`s would take two spellings of one character for the same key.
 package struct StateSlot: Hashable, Comparable, Sendable, CustomStringConvertible {
@@ -23,8 +25,6 @@ package struct StateSlot: Hashable, Comparable, Sendable, CustomStringConvertibl
 
     package func hash(into hasher: inout Hasher) {
         type.hashBytes(into: &hasher)
-        // No byte of UTF-8 is 0xFF: the two texts cannot run into one another.
-        hasher.combine(0xFF as UInt8)
         key.hashBytes(into: &hasher)
     }
 }

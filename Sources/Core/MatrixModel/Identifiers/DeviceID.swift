@@ -1,3 +1,5 @@
+import Primitives
+
 /// Names one device of one user. Opaque: 1 to 255 bytes without control characters, because
 /// devices are listed to people and to logs.
 package struct DeviceID: MatrixIdentifier {

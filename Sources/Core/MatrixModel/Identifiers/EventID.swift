@@ -1,3 +1,5 @@
+import Primitives
+
 /// `$` and the reference hash in base64, from room version 4 on in the URL-safe alphabet. Other texts
 /// that begin with `$` are accepted too: they name events nobody has.
 package struct EventID: MatrixIdentifier {

@@ -1,3 +1,5 @@
+import Primitives
+
 /// `#localpart:server`: any code point in the localpart but `:` and NUL, at least one.
 package struct RoomAlias: MatrixIdentifier {
     package let raw: String

@@ -1,3 +1,5 @@
+import Primitives
+
 /// `!opaque:server` (room versions up to 11) or `!hash` (12 on: the create event's reference
 /// hash in URL-safe base64, 43 characters, no domain).
 package struct RoomID: MatrixIdentifier {

@@ -1,3 +1,5 @@
+import Primitives
+
 /// `hostname [":" port]`, case-sensitive (appendices, "Server Name").
 package struct ServerName: MatrixIdentifier {
     package let raw: String

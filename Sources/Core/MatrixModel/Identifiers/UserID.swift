@@ -1,3 +1,5 @@
+import Primitives
+
 /// `@localpart:server`. Any historical localpart is accepted (every code point but `:` and NUL,
 /// also none); `isCompliant` and `isHistorical` tell them apart (appendices, "User Identifiers").
 package struct UserID: MatrixIdentifier {

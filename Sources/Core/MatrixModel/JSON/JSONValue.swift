@@ -1,3 +1,5 @@
+import Primitives
+
 /// A small owned JSON tree, for configuration-like values such as push rules. Events and bodies
 /// of requests are read through `JSONView`, which copies nothing.
 /// Objects keep the order of their members, and equality heeds it.

@@ -1,4 +1,5 @@
 package import MatrixModel
+package import Primitives
 
 /// The room state the rules ask about: the state before the event. Everything comes decoded, so
 /// that an ordinary message costs a few look-ups.
@@ -71,13 +72,13 @@ package struct AuthorizationSnapshot: AuthorizationState, Sendable {
     package var power: RoomPower?
     package var joinRules: JoinRules
     package var memberships: [UserID: Membership]
-    package var thirdPartyInvites: [String: ThirdPartyInvite]
+    package var thirdPartyInvites: [ByteString: ThirdPartyInvite]
 
     package init(
         power: RoomPower? = nil,
         joinRules: JoinRules = .absent,
         memberships: [UserID: Membership] = [:],
-        thirdPartyInvites: [String: ThirdPartyInvite] = [:]
+        thirdPartyInvites: [ByteString: ThirdPartyInvite] = [:]
     ) {
         self.power = power
         self.joinRules = joinRules
@@ -86,5 +87,7 @@ package struct AuthorizationSnapshot: AuthorizationState, Sendable {
     }
 
     package func membership(of user: UserID) -> Membership { memberships[user] ?? .leave }
-    package func thirdPartyInvite(token: String) -> ThirdPartyInvite? { thirdPartyInvites[token] }
+    package func thirdPartyInvite(token: String) -> ThirdPartyInvite? {
+        thirdPartyInvites[ByteString(token)]
+    }
 }

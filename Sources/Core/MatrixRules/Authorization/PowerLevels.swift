@@ -1,4 +1,5 @@
 package import MatrixModel
+import Primitives
 
 /// An event type or a kind of notification, compared byte by byte: Swift's own comparison of texts
 /// takes different spellings of one character for equal.

@@ -1,5 +1,5 @@
 package import MatrixModel
-import Primitives
+package import Primitives
 
 /// Which of a room's state a client wants beside its timeline: pairs of event type and state key, as sliding
 /// sync has them (MSC4186). `*` stands for any of either, `$ME` for the reader, and `$LAZY` for the members whom
@@ -8,36 +8,41 @@ package struct RequiredState: Hashable, Sendable {
     /// What is wanted of one type.
     package struct Entry: Sendable {
         /// `*` for any.
-        package let type: String
+        package let type: ByteString
         /// Sorted, each once. Empty where all are wanted.
-        package let stateKeys: [String]
+        package let stateKeys: [ByteString]
 
         package var wantsAll: Bool { stateKeys.isEmpty }
+    }
+
+    private struct Pair: Hashable {
+        let type: ByteString
+        let key: ByteString
     }
 
     /// By type, each once.
     package let entries: [Entry]
     package let isLazy: Bool
-    /// The pairs of `entries` for lookups. Like room state, they are compared by bytes.
-    private let slots: Set<StateSlot>
+    /// The pairs of `entries` for lookups.
+    private let slots: Set<Pair>
 
-    package static let any = "*"
-    package static let me = "$ME"
-    private static let lazy = "$LAZY"
+    package static let any: ByteString = "*"
+    package static let me: ByteString = "$ME"
+    private static let lazy: ByteString = "$LAZY"
     static let pairsMax = 200
 
     package static let nothing = RequiredState([])
     /// Enough to learn that one is out.
     package static let ownMember = RequiredState([("m.room.member", me)])
 
-    package init(_ pairs: [(type: String, stateKey: String)]) {
-        var slots: Set<StateSlot> = []
+    package init(_ pairs: [(type: ByteString, stateKey: ByteString)]) {
+        var slots: Set<Pair> = []
         var isLazy = false
         for (type, stateKey) in pairs {
             if stateKey == Self.lazy {
                 isLazy = isLazy || type == "m.room.member" || type == Self.any
             } else {
-                slots.insert(StateSlot(type, stateKey))
+                slots.insert(Pair(type: type, key: stateKey))
             }
         }
         self.init(slots, isLazy: isLazy)
@@ -52,13 +57,15 @@ package struct RequiredState: Hashable, Sendable {
         }
     }
 
-    private init(_ all: Set<StateSlot>, isLazy: Bool) {
+    private init(_ all: Set<Pair>, isLazy: Bool) {
         self.isLazy = isLazy
-        slots = all.filter { $0.key == Self.any || !all.contains(StateSlot($0.type, Self.any)) }
+        slots = all.filter {
+            $0.key == Self.any || !all.contains(Pair(type: $0.type, key: Self.any))
+        }
         var entries: [Entry] = []
-        var rest = slots.sorted()[...]
+        var rest = slots.sorted { ($0.type, $0.key) < ($1.type, $1.key) }[...]
         while let first = rest.first {
-            let keys = rest.prefix { $0.type.sameBytes(as: first.type) }.map(\.key)
+            let keys = rest.prefix { $0.type == first.type }.map(\.key)
             entries.append(Entry(type: first.type, stateKeys: first.key == Self.any ? [] : keys))
             rest = rest.dropFirst(keys.count)
         }
@@ -79,13 +86,13 @@ package struct RequiredState: Hashable, Sendable {
 
     /// Whether a change of this state is to be told. Who loads members lazily hears of all who come and go: they
     /// encrypt to them.
-    package func wants(_ type: String, _ stateKey: String, by user: String) -> Bool {
+    package func wants(_ type: ByteString, _ stateKey: ByteString, by user: UserID) -> Bool {
         isLazy && type == "m.room.member" || names(type, stateKey, by: user)
     }
 
     /// Whether it is wanted whatever the timeline holds.
-    package func names(_ type: String, _ stateKey: String, by user: String) -> Bool {
-        matches(type, stateKey) || stateKey.sameBytes(as: user) && matches(type, Self.me)
+    package func names(_ type: ByteString, _ stateKey: ByteString, by user: UserID) -> Bool {
+        matches(type, stateKey) || stateKey == ByteString(user) && matches(type, Self.me)
     }
 
     /// Whoever was told this lacks nothing of the other.
@@ -94,18 +101,19 @@ package struct RequiredState: Hashable, Sendable {
     }
 
     /// Returns whether the pair is required, either literally or through a wildcard.
-    private func matches(_ type: String, _ stateKey: String) -> Bool {
-        slots.contains(StateSlot(type, stateKey)) || slots.contains(StateSlot(type, Self.any))
-            || slots.contains(StateSlot(Self.any, stateKey))
-            || slots.contains(StateSlot(Self.any, Self.any))
+    private func matches(_ type: ByteString, _ stateKey: ByteString) -> Bool {
+        slots.contains(Pair(type: type, key: stateKey))
+            || slots.contains(Pair(type: type, key: Self.any))
+            || slots.contains(Pair(type: Self.any, key: stateKey))
+            || slots.contains(Pair(type: Self.any, key: Self.any))
     }
 
     /// The same for whoever wants the same.
     package var text: String {
         var text = isLazy ? "\u{1}" : ""
         for entry in entries {
-            text += entry.type
-            for stateKey in entry.stateKeys { text += "\u{2}" + stateKey }
+            text += entry.type.raw
+            for stateKey in entry.stateKeys { text += "\u{2}" + stateKey.raw }
             text += "\u{3}"
         }
         return text
@@ -119,7 +127,7 @@ extension RequiredState {
             self = .nothing
             return
         }
-        var pairs: [(type: String, stateKey: String)] = []
+        var pairs: [(type: ByteString, stateKey: ByteString)] = []
         for pair in view.elements {
             guard let texts = pair.strings, texts.count == 2 else {
                 throw .badJSON(
@@ -129,7 +137,7 @@ extension RequiredState {
             guard texts.allSatisfy({ $0.utf8.count <= 255 }) else {
                 throw .badJSON("Event types and state keys must not be longer than 255 bytes")
             }
-            pairs.append((texts[0], texts[1]))
+            pairs.append((ByteString(texts[0]), ByteString(texts[1])))
         }
         guard view.isArray, pairs.count <= Self.pairsMax else {
             throw .badJSON("required_state must be a list of at most \(Self.pairsMax) pairs")

@@ -1,12 +1,13 @@
-import MatrixModel
+package import MatrixModel
+package import Primitives
 
 /// A room of a sliding sync: the section, and what is told of it beside.
 package struct SlidingRoom: Sendable {
     package struct Hero: Hashable, Sendable {
-        package var userID: String
+        package var userID: UserID
         package var name: String?
         package var avatar: String?
-        package init(userID: String, name: String?, avatar: String?) {
+        package init(userID: UserID, name: String?, avatar: String?) {
             self.userID = userID
             self.name = name
             self.avatar = avatar
@@ -20,27 +21,27 @@ package struct SlidingRoom: Sendable {
     package var name: String?
     package var avatar: String?
     package var heroes: [Hero] = []
-    /// When something happened last that brings a room up, in milliseconds since 1970.
-    package var bumpedAt: UInt64?
+    /// When something happened last that brings a room up.
+    package var bumpedAt: WallTime?
 
     package init(_ section: RoomSection) { self.section = section }
 }
 
 /// Kinds of events that bring a room up in a list.
 package enum BumpingEvents {
-    private static let types: Set<String> = [
+    private static let types: Set<ByteString> = [
         "m.room.create", "m.room.message", "m.room.encrypted", "m.sticker", "m.call.invite",
         "m.poll.start", "org.matrix.msc3381.poll.start", "m.beacon_info",
         "org.matrix.msc3672.beacon_info",
     ]
 
-    package static func has(_ type: String) -> Bool { types.contains(type) }
+    package static func has(_ type: ByteString) -> Bool { types.contains(type) }
 }
 
 extension RoomSection {
     /// What everybody is told alike: members of the room's object.
     /// - Parameter isInitial: Nothing in the timeline came just now.
-    func writeSliding(into writer: inout JSONWriter, now: UInt64, isInitial: Bool = false) {
+    func writeSliding(into writer: inout JSONWriter, now: WallTime, isInitial: Bool = false) {
         if !state.isEmpty {
             writer.key("required_state")
             writer.array { writer in
@@ -56,10 +57,10 @@ extension RoomSection {
         if isLimited { writer.member("limited", true) }
         if !previousBatch.isEmpty { writer.member("prev_batch", previousBatch) }
         writer.member("num_live", isInitial ? 0 : timeline.count)
-        if let bumpedAt { writer.member("bump_stamp", Int64(clamping: bumpedAt)) }
+        if let bumpedAt { writer.member("bump_stamp", Int64(clamping: bumpedAt.milliseconds)) }
     }
 
-    private var bumpedAt: UInt64? {
+    private var bumpedAt: WallTime? {
         timeline.lazy.filter { BumpingEvents.has($0.event.type) }.map(\.event.timestamp).max()
     }
 
@@ -69,17 +70,17 @@ extension RoomSection {
 /// The answer to a sliding sync, built room by room.
 package struct SlidingBody: Sendable {
     private var writer: JSONWriter
-    private let now: UInt64
+    private let now: WallTime
     /// Nothing in it yet that a client waits for.
     package private(set) var isEmpty = true
     package var byteCount: Int { writer.bytes.count }
 
     /// - Parameters:
     ///   - lists: how many rooms each holds, by name.
-    ///   - now: milliseconds since 1970, for the events' `age`.
+    ///   - now: the current time, for the events' `age`.
     package init(
-        now: UInt64,
-        lists: [(name: String, count: Int)],
+        now: WallTime,
+        lists: [(name: ByteString, count: Int)],
         reserving capacity: Int = 1_024
     ) {
         self.now = now
@@ -113,7 +114,7 @@ package struct SlidingBody: Sendable {
         if let name = room.name { writer.member("name", name) }
         if let avatar = room.avatar { writer.member("avatar", avatar) }
         if !section.tellsBump, let bumpedAt = room.bumpedAt {
-            writer.member("bump_stamp", Int64(clamping: bumpedAt))
+            writer.member("bump_stamp", Int64(clamping: bumpedAt.milliseconds))
         }
         if let summary = section.summary {
             writer.member("joined_count", summary.joined)
@@ -151,7 +152,7 @@ package struct SlidingBody: Sendable {
                 for event in room.events { event.writeStripped(into: &writer) }
             }
             if let last = room.events.map(\.timestamp).max() {
-                writer.member("bump_stamp", Int64(clamping: last))
+                writer.member("bump_stamp", Int64(clamping: last.milliseconds))
             }
         }
     }
@@ -170,7 +171,7 @@ package struct SlidingBody: Sendable {
 package struct SlidingExtensions: Sendable {
     package struct AccountData: Sendable {
         package var global: [AccountDataItem] = []
-        package var rooms: [(roomID: String, items: [AccountDataItem])] = []
+        package var rooms: [(roomID: RoomID, items: [AccountDataItem])] = []
         package init() {}
     }
 
@@ -187,8 +188,8 @@ package struct SlidingExtensions: Sendable {
     package var keys: DeviceSection?
     package var accountData: AccountData?
     /// An event by room.
-    package var receipts: [(roomID: String, event: [UInt8])]?
-    package var typing: [(roomID: String, event: [UInt8])]?
+    package var receipts: [(roomID: RoomID, event: [UInt8])]?
+    package var typing: [(roomID: RoomID, event: [UInt8])]?
 
     package init() {}
 
@@ -253,7 +254,7 @@ package struct SlidingExtensions: Sendable {
         writer.array { writer in for item in items { item.write(into: &writer) } }
     }
 
-    private func write(_ events: [(roomID: String, event: [UInt8])], into writer: inout JSONWriter)
+    private func write(_ events: [(roomID: RoomID, event: [UInt8])], into writer: inout JSONWriter)
     {
         writer.object { writer in
             writer.key("rooms")

@@ -1,4 +1,5 @@
 package import MatrixModel
+package import Primitives
 
 /// The body of a sliding sync's request (MSC4186 with the names that clients use): which rooms, and what of them.
 /// Each request says all of it.
@@ -22,7 +23,7 @@ package struct SlidingWishes: Hashable, Sendable {
     }
 
     package struct List: Hashable, Sendable {
-        package var name: String
+        package var name: ByteString
         /// Places in the order of what happened last.
         package var ranges: [ClosedRange<Int>]
         package var detail: Detail
@@ -32,14 +33,14 @@ package struct SlidingWishes: Hashable, Sendable {
     }
 
     package struct Subscription: Hashable, Sendable {
-        package var roomID: String
+        package var roomID: RoomID
         package var detail: Detail
     }
 
     /// Which rooms an extension is wanted for; nil for all that are told.
     package struct Scope: Hashable, Sendable {
-        package var lists: Set<String>?
-        package var rooms: Set<String>?
+        package var lists: Set<ByteString>?
+        package var rooms: Set<RoomID>?
     }
 
     package struct ToDevice: Hashable, Sendable {
@@ -48,7 +49,7 @@ package struct SlidingWishes: Hashable, Sendable {
     }
 
     /// Names one of several that a device has at a time.
-    package var connection = ""
+    package var connection: ByteString = ""
     package var lists: [List] = []
     package var subscriptions: [Subscription] = []
     package var toDevice: ToDevice?
@@ -67,8 +68,8 @@ package struct SlidingWishes: Hashable, Sendable {
 
 extension SlidingWishes {
     package init(parsing view: JSONView) throws(MatrixError) {
-        connection = try view.text("conn_id") ?? ""
-        try MatrixError.checkKey(connection, "conn_id", code: .invalidParam)
+        connection = ByteString(try view.text("conn_id") ?? "")
+        try MatrixError.checkKey(connection.raw, "conn_id", code: .invalidParam)
         let tooMany = MatrixError.tooLarge(
             "A request may contain at most \(Self.listsMax) lists and \(Self.subscriptionsMax) room subscriptions"
         )
@@ -76,7 +77,7 @@ extension SlidingWishes {
         if let wanted = try view.object("lists") {
             for member in wanted.members {
                 guard lists.count < Self.listsMax else { throw tooMany }
-                lists.append(try List(member.key, member.value, &states))
+                lists.append(try List(ByteString(member.key), member.value, &states))
             }
         }
         if let wanted = try view.object("room_subscriptions") {
@@ -88,7 +89,9 @@ extension SlidingWishes {
                     code: .invalidParam
                 )
                 let detail = try Detail(parsing: member.value, &states)
-                subscriptions.append(Subscription(roomID: member.key, detail: detail))
+                // A malformed room ID matches no room.
+                let roomID = RoomID(trusted: member.key)
+                subscriptions.append(Subscription(roomID: roomID, detail: detail))
             }
         }
         guard let extensions = try view.object("extensions") else { return }
@@ -150,7 +153,7 @@ extension SlidingWishes.Detail {
 
 extension SlidingWishes.List {
     fileprivate init(
-        _ name: String,
+        _ name: ByteString,
         _ view: JSONView,
         _ states: inout RequiredStates
     ) throws(MatrixError) {
@@ -178,14 +181,17 @@ extension SlidingWishes.List {
 
 extension SlidingWishes.Scope {
     fileprivate init(parsing view: JSONView) throws(MatrixError) {
-        func names(_ name: StaticString) throws(MatrixError) -> Set<String>? {
-            guard let names = try view.wishes(name), !names.contains(RequiredState.any) else {
+        // A malformed room ID matches no room.
+        func names<Name: ByteStringRepresentable>(
+            _ name: StaticString
+        ) throws(MatrixError) -> Set<Name>? {
+            guard let names = try view.wishes(name), !names.contains(RequiredState.any.raw) else {
                 return nil
             }
             for text in names {
                 try MatrixError.checkKey(text, "A string in \(name)", code: .invalidParam)
             }
-            return Set(names)
+            return Set(names.map(Name.init(trusted:)))
         }
         lists = try names("lists")
         rooms = try names("rooms")
@@ -208,8 +214,8 @@ package struct RoomListFilter: Hashable, Sendable {
     package var isEncrypted: Bool?
     package var isInvite: Bool?
     /// Of their create events; nil in it for rooms without a type.
-    package var types: Set<String?>?
-    package var notTypes: Set<String?> = []
+    package var types: Set<ByteString?>?
+    package var notTypes: Set<ByteString?> = []
 
     /// Needs to know more of a room than the account does.
     package var asksRooms: Bool { isEncrypted != nil || types != nil || !notTypes.isEmpty }
@@ -225,7 +231,7 @@ package struct RoomListFilter: Hashable, Sendable {
         notTypes = try view.roomTypes("not_room_types") ?? []
     }
 
-    package func permits(type: String?) -> Bool {
+    package func permits(type: ByteString?) -> Bool {
         // A room's type is not bounded and is costly to hash. No filter can contain a longer one.
         guard type?.utf8.count ?? 0 <= identifierBytesMax else { return types == nil }
         if notTypes.contains(type) { return false }
@@ -235,7 +241,7 @@ package struct RoomListFilter: Hashable, Sendable {
 
 extension JSONView {
     /// Parses a bounded list of room types. A nil element stands for rooms without a type.
-    package func roomTypes(_ name: StaticString) throws(MatrixError) -> Set<String?>? {
+    package func roomTypes(_ name: StaticString) throws(MatrixError) -> Set<ByteString?>? {
         guard let list = try list(name) else { return nil }
         guard list.count <= EventFilter.entriesMax,
             list.allSatisfy({ $0.isNull || $0.string != nil })
@@ -248,6 +254,6 @@ extension JSONView {
         for type in types {
             try MatrixError.checkKey(type ?? "", "A string in \(name)", code: .invalidParam)
         }
-        return Set(types)
+        return Set(types.map { $0.map { ByteString($0) } })
     }
 }

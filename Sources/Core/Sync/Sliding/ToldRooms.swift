@@ -1,4 +1,4 @@
-import MatrixModel
+package import MatrixModel
 import Primitives
 
 /// Which of a user's rooms the client of a sliding connection knows, and how it was told of them. The client
@@ -38,7 +38,7 @@ package struct ToldRooms: Hashable, Sendable {
     package static let none = ToldRooms([])
 
     /// - Parameter rooms: all that the user has, each with how it was told by now; nil for not at all.
-    package init(_ rooms: [(roomID: String, way: Way?)]) {
+    package init(_ rooms: [(roomID: RoomID, way: Way?)]) {
         var tally: [Way?: Int] = [:]
         for room in rooms { tally[room.way, default: 0] += 1 }
         // The more rooms have it, the fewer are named. Of equals the same one is taken on every node.
@@ -63,7 +63,7 @@ package struct ToldRooms: Hashable, Sendable {
         self.named = named
     }
 
-    package subscript(_ roomID: String) -> Way? {
+    package subscript(_ roomID: RoomID) -> Way? {
         if named.isEmpty { return others }
         return named[Self.mark(roomID)] ?? others
     }
@@ -75,7 +75,7 @@ package struct ToldRooms: Hashable, Sendable {
     package var isEmpty: Bool { others == nil && named.isEmpty }
 
     /// 40 bits of a hash (FNV-1a): rooms of one user hardly ever share them.
-    private static func mark(_ roomID: String) -> UInt64 {
+    private static func mark(_ roomID: RoomID) -> UInt64 {
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
         for byte in roomID.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
         return (hash ^ hash >> 40) & 0xFF_FFFF_FFFF
@@ -133,13 +133,13 @@ package struct SlidingPosition: Hashable, Sendable {
     /// Whose it is: nobody else can go on from it.
     package let owner: UInt32
 
-    package init(stream: StreamToken, rooms: ToldRooms, user: String, device: String) {
+    package init(stream: StreamToken, rooms: ToldRooms, user: UserID, device: DeviceID) {
         self.stream = stream
         self.rooms = rooms
         owner = Self.owner(user, device)
     }
 
-    fileprivate static func owner(_ user: String, _ device: String) -> UInt32 {
+    fileprivate static func owner(_ user: UserID, _ device: DeviceID) -> UInt32 {
         CRC32C.of(Array("\(user)\u{0}\(device)".utf8))
     }
 
@@ -161,7 +161,7 @@ package struct SlidingPosition: Hashable, Sendable {
         case unknown
     }
 
-    package static func read(_ text: String, by user: String, _ device: String) -> Reading {
+    package static func read(_ text: String, by user: UserID, _ device: DeviceID) -> Reading {
         let parts = text.utf8.split(separator: UInt8(ascii: "."), maxSplits: 1)
         guard parts.count == 2, text.utf8.count <= StreamToken.textBytesMax,
             let bytes = Base64.decode(parts[1], urlSafe: true), bytes.count > 9

@@ -6,10 +6,10 @@ import Reading
 
 extension Gateway {
     /// From memory, as this node has it: cheap enough for every request.
-    package func role(of userID: String) -> Role { roles.role(of: userID) }
+    package func role(of userID: UserID) -> Role { roles.role(of: userID) }
 
     /// As of now, at whichever node it was changed.
-    package func holder(_ user: String) async throws -> RoleHolder {
+    package func holder(_ user: UserID) async throws -> RoleHolder {
         // The row first: `keepingAnOwner` rests on that.
         let row = try await reading.latestAccess().roleRow(of: user)
         guard let account = try await account(user) else {
@@ -40,10 +40,10 @@ extension Gateway {
     }
 
     /// From memory.
-    package var owners: [String] { roles.users { $0 == .owner } }
+    package var owners: [UserID] { roles.users { $0 == .owner } }
 
     /// Of a command on the local socket.
-    package func tell(_ owners: [String], of command: String, by unixUser: String) {
+    package func tell(_ owners: [UserID], of command: String, by unixUser: String) {
         for owner in owners {
             tell(owner, .doneOnMachine, about: "\(command) (\(unixUser))")
         }
@@ -57,9 +57,10 @@ extension Gateway {
     }
 
     /// Who got a way into an account from their desk would erase it in its own name, with no second person and no wait.
-    package func mayEraseItself(_ user: String) async throws -> Bool {
+    package func mayEraseItself(_ user: UserID) async throws -> Bool {
         let row = try await reading.latestAccess().roleRow(of: user)
-        return row.patrons.isEmpty || row.patronizedAt + ErasureRow.waitMilliseconds <= time
+        return row.patrons.isEmpty
+            || row.patronizedAt.adding(milliseconds: ErasureRow.waitMilliseconds) <= time
     }
 
     // MARK: The last owner
@@ -79,7 +80,7 @@ extension Gateway {
         return []
     }
 
-    func lock(_ user: String, for reason: AccountLocks, _ isLocked: Bool) async throws {
+    func lock(_ user: UserID, for reason: AccountLocks, _ isLocked: Bool) async throws {
         func act() async throws {
             let lock = LockAccount(userID: user, for: reason, isLocked: isLocked)
             _ = try await perform(.lockAccount(lock), in: node.map.partition(of: user))
@@ -92,13 +93,13 @@ extension Gateway {
     /// That happens in the account's partition, so an owner first says in the control plane that they leave, and on whom
     /// they rely: of two who rely on each other, one is refused there. Where the outcome is unknown, the word stays until
     /// it is over.
-    func keepingAnOwner(without user: String, _ act: () async throws -> Void) async throws {
+    func keepingAnOwner(without user: UserID, _ act: () async throws -> Void) async throws {
         var said: RoleHolder?
         try await replacing {
             let leaver = try await holder(user)
             guard leaver.role == .owner else { return }
             var row = leaver.row
-            row.leavesUntil = time + Self.leavingMilliseconds
+            row.leavesUntil = time.adding(milliseconds: Self.leavingMilliseconds)
             try await keepBooks(SetRole(leaver, to: row, relyingOn: heirs(of: leaver)))
             said = leaver
         }

@@ -1,5 +1,6 @@
 import AuditLog
 import Homeserver
+import MatrixModel
 import Primitives
 import Providers
 import Reading
@@ -15,13 +16,13 @@ extension Gateway {
         return providers[row.provider] == nil || row.lapsesAt <= time
     }
 
-    func everHadRole(_ user: String) async throws -> Bool {
+    func everHadRole(_ user: UserID) async throws -> Bool {
         let row = try await reading.latestAccess().roleRow(of: user)
         return row.tenure > 0
     }
 
     /// Somebody of a provider goes on with another account: that is no second person to the first, nor to its puppets.
-    func noteMove(from earlier: String, to user: String) async throws {
+    func noteMove(from earlier: UserID, to user: UserID) async throws {
         guard earlier != user, try await everHadRole(earlier) else { return }
         try await replacing {
             let next = try await holder(user)
@@ -32,7 +33,7 @@ extension Gateway {
     }
 
     /// - Parameter name: of the role that their groups there give; nil for none.
-    func follow(_ provider: String, giving name: String?, to user: String) async throws {
+    func follow(_ provider: String, giving name: String?, to user: UserID) async throws {
         try await replacing {
             let holder = try await holder(user)
             var row = holder.row
@@ -48,12 +49,12 @@ extension Gateway {
             let lapses = role.isPrivileged && provider != ForeignIdentity.directory
             row.role = role
             row.provider = provider
-            row.lapsesAt = lapses ? time + Self.groupsHoldMilliseconds : 0
+            row.lapsesAt = lapses ? time.adding(milliseconds: Self.groupsHoldMilliseconds) : .zero
             let change = SetRole(holder, to: row)
             if role != holder.role {
                 let act = AuditAct(
                     "role.sync",
-                    subject: user,
+                    subject: ByteString(user),
                     details: [AuditDetail("provider", provider)]
                 )
                 _ = try await AuditScope.recording(act) {
@@ -72,7 +73,9 @@ extension AccountAdministration {
         guard let directory = gateway.directory else { return }
         let holders = try await gateway.holders { $0 != .person }
         for holder in holders where holder.row.provider == ForeignIdentity.directory {
-            let known = try await find(holder.userID).factors().identities.filter(\.isOfDirectory)
+            let known = try await find(holder.userID.raw).factors().identities.filter(
+                \.isOfDirectory
+            )
             let role = try await directory.role(of: known.map(\.subject))
             try await gateway.follow(ForeignIdentity.directory, giving: role, to: holder.userID)
         }

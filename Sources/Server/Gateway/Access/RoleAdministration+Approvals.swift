@@ -1,7 +1,7 @@
 import AuditLog
 import Encryption
 package import Homeserver
-import MatrixModel
+package import MatrixModel
 import Primitives
 import Reading
 
@@ -30,18 +30,18 @@ extension RoleAdministration {
     }
 
     package func askToErase(person name: String) async throws -> WaitingErasure {
-        try await ask(AccountAdministration(gateway).find(name).userID)
+        try await ask(ByteString(AccountAdministration(gateway).find(name).userID))
     }
 
-    package func askToErase(room roomID: String) async throws -> WaitingErasure {
+    package func askToErase(room roomID: RoomID) async throws -> WaitingErasure {
         guard try await gateway.reading.latest([roomID]).room(roomID) != nil else {
             throw MatrixError.notFound("Room \(roomID) does not exist.")
         }
-        return try await ask(roomID)
+        return try await ask(ByteString(roomID))
     }
 
     /// All who could take it back are told.
-    private func ask(_ subject: String) async throws -> WaitingErasure {
+    private func ask(_ subject: ByteString) async throws -> WaitingErasure {
         let new = hexadecimal(gateway.node.random(6))
         guard case .text(let id) = try await advance(.ask, new, subject) else {
             throw MatrixError.internalError
@@ -54,9 +54,9 @@ extension RoleAdministration {
     }
 
     /// Who may approve it.
-    package func secondPeople(for row: ErasureRow) async throws -> [String] {
-        var found: [String] = []
-        for holder in try await entitled(to: row) where holder.userID != row.subject {
+    package func secondPeople(for row: ErasureRow) async throws -> [UserID] {
+        var found: [UserID] = []
+        for holder in try await entitled(to: row) where ByteString(holder.userID) != row.subject {
             if try await doubt(about: holder, row) == nil { found.append(holder.userID) }
         }
         return found
@@ -84,7 +84,7 @@ extension RoleAdministration {
                     reason:
                         """
                         You cannot approve your own request. Ask one of these approvers: \
-                        \(others.joined(separator: ", ")).
+                        \(others.map(\.raw).joined(separator: ", ")).
                         """
                 )
             }
@@ -94,7 +94,7 @@ extension RoleAdministration {
                     "You are not an independent approver for requests by \(row.asker): \(doubt)."
             )
         }
-        try await advance(.approve, waiting.id, shown)
+        try await advance(.approve, waiting.id, ByteString(shown))
     }
 
     package func cancel(_ waiting: WaitingErasure) async throws {
@@ -116,8 +116,10 @@ extension RoleAdministration {
             details: [AuditDetail("approval", waiting.id)]
         )
         try await AuditScope.recording(act) {
-            if isRoom { return try await RoomAdministration(gateway).shred(row.subject) }
-            _ = try await AccountAdministration(gateway).deactivate(row.subject, erase: true)
+            if isRoom {
+                return try await RoomAdministration(gateway).shred(RoomID(trusted: row.subject.raw))
+            }
+            _ = try await AccountAdministration(gateway).deactivate(row.subject.raw, erase: true)
         }
         try await advance(.finish, waiting.id, row.subject)
     }
@@ -126,13 +128,13 @@ extension RoleAdministration {
     private func advance(
         _ step: AdvanceErasure.Step,
         _ id: String,
-        _ subject: String
+        _ subject: ByteString
     ) async throws -> CommandAnswer {
         let command = AdvanceErasure(
             step,
             id: id,
             subject: subject,
-            by: actor ?? "",
+            by: actor,
             at: gateway.time
         )
         // What it ends has its own lines.
@@ -144,7 +146,7 @@ extension RoleAdministration {
     }
 
     private func subject(of row: ErasureRow) async throws -> RoleHolder? {
-        row.action == .eraseUsers ? try await gateway.holder(row.subject) : nil
+        row.action == .eraseUsers ? try await gateway.holder(UserID(trusted: row.subject.raw)) : nil
     }
 
     /// All who could ask for the same, if need be after a new login.

@@ -1,5 +1,5 @@
 package import Homeserver
-import MatrixModel
+package import MatrixModel
 import Primitives
 
 /// Somebody may not do what they asked for.
@@ -10,10 +10,10 @@ package struct AccessRefusal: Error, Sendable {
 /// What one person asks about roles, and does to them.
 package struct RoleAdministration: Sendable {
     let gateway: Gateway
-    /// A user ID; nil for the local socket.
-    let actor: String?
+    /// Nil for the local socket.
+    let actor: UserID?
 
-    package init(_ gateway: Gateway, by actor: String?) {
+    package init(_ gateway: Gateway, by actor: UserID?) {
         self.gateway = gateway
         self.actor = actor
     }
@@ -56,7 +56,7 @@ package struct RoleAdministration: Sendable {
             var row = subject.row
             row.role = role ?? .person
             row.provider = role == nil ? RoleRow.anyProvider : ""
-            row.lapsesAt = 0
+            row.lapsesAt = .zero
             // Root vouches for them.
             if own == nil { row.patrons = [] }
             if let actor, actor != subject.userID, !subject.role.includes(role ?? .person) {

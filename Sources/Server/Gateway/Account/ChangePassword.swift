@@ -54,10 +54,10 @@ extension Command.Action {
     ///   - revoking: False if the user opted out of logging out other devices.
     ///   - device: The calling device, which stays logged in.
     static func passwordChange(
-        of user: String,
+        of user: UserID,
         to hash: String,
         revoking: Bool,
-        keeping device: String? = nil
+        keeping device: DeviceID? = nil
     ) -> Self {
         revoking
             ? .revokeCredentials(

@@ -42,7 +42,7 @@ extension Endpoint {
         guard account == nil || challenge.session != nil && account?.passwordVersion == 0 else {
             throw MatrixError(.userInUse, "User ID already taken")
         }
-        let network = call.request.remoteAddress.network.description
+        let network = ByteString(call.request.remoteAddress.network.description)
         if let password, account == nil {
             // Before it costs a hash. It is taken once there will be an account.
             try call.gateway.checkLimit(.registration, network)
@@ -93,7 +93,7 @@ extension Call {
 
     /// Makes an account, once for each session: the answer to a repeated request is that to the first.
     fileprivate func createAccount(
-        _ user: String,
+        _ user: UserID,
         as wanted: Registration,
         in session: String
     ) async throws -> Reply {
@@ -128,18 +128,18 @@ extension Call {
             )
         )
         var reply: JSONValue = [
-            "user_id": .string(user), "home_server": .string(settings.serverName),
+            "user_id": .string(user.raw), "home_server": .string(settings.serverName),
         ]
         if case .device(let id) = try await gateway.perform(command, in: partition(of: user)) {
             device.id = id
-            reply["device_id"] = .string(id)
+            reply["device_id"] = .string(id.raw)
             tokens(device).write(into: &reply)
         }
         return Reply(reply)
     }
 
     /// The ID of an account to be. Capital letters are made small.
-    func newUser(_ localpart: String) throws(MatrixError) -> String {
+    func newUser(_ localpart: String) throws(MatrixError) -> UserID {
         try admit(.person)
         let server = ServerName(trusted: settings.serverName)
         guard let user = UserID(new: localpart.lowercased(), on: server) else {
@@ -148,7 +148,7 @@ extension Call {
                 "A username may contain only the characters a-z, 0-9 and . _ = - / +"
             )
         }
-        return user.raw
+        return user
     }
 
     /// A name for who did not choose one.

@@ -5,7 +5,7 @@ import Primitives
 /// What somebody who registers asked for. Its session remembers that: the request that finishes may leave it out.
 struct Registration: Sendable, Equatable {
     var name: String?
-    var deviceID: String?
+    var deviceID: DeviceID?
     var deviceName: String?
     var isLoginInhibited: Bool?
     var renewsTokens: Bool?
@@ -17,7 +17,7 @@ struct Registration: Sendable, Equatable {
         let first = try? Registration(memory)
         let device = try body.newDevice()
         name = try body.text("username") ?? first?.name
-        deviceID = try body.text("device_id") ?? first?.deviceID
+        deviceID = try body.text("device_id") == nil ? first?.deviceID : device.id
         deviceName = device.name ?? first?.deviceName
         isLoginInhibited = try body.flag("inhibit_login") ?? first?.isLoginInhibited
         renewsTokens = try body.flag("refresh_token") ?? first?.renewsTokens

@@ -2,7 +2,8 @@ import Encryption
 import Homeserver
 import Identity
 import Keyspace
-import MatrixModel
+package import MatrixModel
+import Primitives
 import Providers
 package import Reading
 
@@ -15,7 +16,7 @@ extension AccountAdministration {
     package func invite(
         _ name: String,
         isAdministrator: Bool,
-        by maker: String? = nil
+        by maker: UserID? = nil
     ) async throws -> String {
         let user = try userID(name)
         guard try await gateway.account(user) == nil else {
@@ -37,7 +38,7 @@ extension AccountAdministration {
     ///
     /// - Returns: A single-use link, valid for one hour, at which the user sets a new password. Returns
     ///   nil if the server has no login page; the caller must then set a password.
-    package func rescue(_ name: String, by maker: String? = nil) async throws -> String? {
+    package func rescue(_ name: String, by maker: UserID? = nil) async throws -> String? {
         let account = try await find(name)
         guard !account.isDeactivated else {
             throw MatrixError.notFound("This account is deactivated and cannot be recovered.")
@@ -153,11 +154,11 @@ extension AccountAdministration {
         }
         var link = link
         if let maker = link.maker {
-            link.makerRevocations = try await find(maker).factors().revocationCount
+            link.makerRevocations = try await find(maker.raw).factors().revocationCount
         }
         let text = link.sealed(
             by: gateway.oauth.links,
-            until: gateway.time + milliseconds,
+            until: gateway.time.adding(milliseconds: milliseconds),
             nonce: gateway.node.random(Cipher.nonceCount)
         )
         return oauth.issuer + "link?token=" + text

@@ -1,7 +1,7 @@
 import Homeserver
 import Identity
 import Keyspace
-import MatrixModel
+package import MatrixModel
 package import Reading
 
 /// What the operator does to accounts, past registration and its limits, on the road that every
@@ -18,7 +18,7 @@ package struct AccountAdministration: Sendable {
         password: String,
         displayName: String? = nil,
         isAdministrator: Bool = false
-    ) async throws -> String {
+    ) async throws -> UserID {
         _ = try userID(name)
         try gateway.settings.checkNewPassword(password)
         return try await create(
@@ -35,7 +35,7 @@ package struct AccountAdministration: Sendable {
         passwordHash hash: String,
         displayName: String? = nil,
         isAdministrator: Bool = false
-    ) async throws -> String {
+    ) async throws -> UserID {
         let user = try userID(name)
         try gateway.settings.checkProfile(displayName: displayName)
         let partition = gateway.node.map.partition(of: user)
@@ -60,7 +60,7 @@ package struct AccountAdministration: Sendable {
     }
 
     /// Sets a password and revokes the account's other credentials. Returns the user ID.
-    package func resetPassword(of name: String, to password: String) async throws -> String {
+    package func resetPassword(of name: String, to password: String) async throws -> UserID {
         let account = try await find(name)
         try gateway.settings.checkNewPassword(password)
         let isInUse = try !account.deviceIDs().isEmpty
@@ -86,7 +86,7 @@ package struct AccountAdministration: Sendable {
         // A role that a provider's groups granted ends with the last link to that provider. Roles are
         // stored in another partition, so this step is separate; a repeated command completes it.
         let provider = try await gateway.holder(user).row.provider
-        let links = try await find(user).factors().identities
+        let links = try await find(user.raw).factors().identities
         if !provider.isEmpty, !links.contains(where: { $0.provider == provider }) {
             try await gateway.follow(provider, giving: nil, to: user)
         }
@@ -94,7 +94,7 @@ package struct AccountAdministration: Sendable {
 
     /// Ends an account; with `erase` its key is destroyed and everything it sealed is gone. Returns
     /// the user ID.
-    package func deactivate(_ name: String, erase: Bool) async throws -> String {
+    package func deactivate(_ name: String, erase: Bool) async throws -> UserID {
         let account = try await find(name)
         try await gateway.keepingAnOwner(without: account.userID) {
             _ = try await gateway.perform(
@@ -120,7 +120,7 @@ package struct AccountAdministration: Sendable {
     }
 
     /// A local part, in whatever letters, or a whole user ID of this server.
-    func userID(_ name: String) throws(MatrixError) -> String {
+    func userID(_ name: String) throws(MatrixError) -> UserID {
         let server = gateway.settings.serverName
         if name.hasPrefix("@") {
             guard let user = UserID(name), user.serverName == server else {
@@ -131,7 +131,7 @@ package struct AccountAdministration: Sendable {
                     "This account is reserved for server notices and cannot be managed."
                 )
             }
-            return user.raw
+            return user
         }
         guard let user = UserID(new: name.lowercased(), on: ServerName(trusted: server)) else {
             throw MatrixError(
@@ -142,6 +142,6 @@ package struct AccountAdministration: Sendable {
                 """
             )
         }
-        return user.raw
+        return user
     }
 }

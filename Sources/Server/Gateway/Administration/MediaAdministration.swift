@@ -1,6 +1,6 @@
 import Homeserver
 import Keyspace
-import MatrixModel
+package import MatrixModel
 package import Primitives
 package import Reading
 
@@ -56,7 +56,7 @@ extension Gateway {
     /// Removes files of a user, all or those that `isMeant` picks, and returns how many.
     @discardableResult
     package func removeMedia(
-        of user: String,
+        of user: UserID,
         where isMeant: @Sendable (MediaLine) -> Bool = { _ in true }
     ) async throws -> Int {
         var (last, count) = ("", 0)
@@ -76,7 +76,7 @@ extension Gateway {
     }
 
     /// Pictures of rooms: an age limit leaves them alone.
-    package func picturesOfRooms() async throws -> Set<String> {
+    package func picturesOfRooms() async throws -> Set<ByteString> {
         try await reading.latestOfAll().picturesOfRooms()
     }
 
@@ -84,12 +84,12 @@ extension Gateway {
     ///
     /// - Parameters:
     ///   - partition: one that this node leads.
-    ///   - moment: milliseconds since 1970; nil where files are kept for ever.
+    ///   - moment: nil where files are kept for ever.
     ///   - spared: files that stay, beside the picture that their owner is known by.
     package func removeExpiredMedia(
         in partition: PartitionID,
-        before moment: UInt64?,
-        sparing spared: Set<String>
+        before moment: WallTime?,
+        sparing spared: Set<ByteString>
     ) async throws {
         for user in try reading.usersWithMedia(in: partition) {
             guard let account = try await account(user) else { continue }
@@ -100,7 +100,7 @@ extension Gateway {
                 guard try view.hasMedia(of: user, before: moment) else { continue }
                 let face = try view.picture(of: user)
                 try await removeMedia(of: user) { file in
-                    let id = file.id.text
+                    let id = ByteString(file.id.text)
                     return file.row.createdAt < moment && !spared.contains(id) && !face.contains(id)
                 }
             }

@@ -1,15 +1,17 @@
 import Homeserver
+package import MatrixModel
+package import Primitives
 
 /// Counts failed logins until their minute is over. However many strangers try, from wherever, this stays small, and so
 /// does the record: first networks are left out, then accounts. The number never is.
 package struct FailedLogins: Sendable {
     package struct Source: Hashable, Sendable {
         /// When the minute began.
-        package var time: UInt64
-        package var user: String?
+        package var time: WallTime
+        package var user: UserID?
         package var network: String?
 
-        package init(time: UInt64, user: String?, network: String?) {
+        package init(time: WallTime, user: UserID?, network: String?) {
             self.time = time
             self.user = user
             self.network = network
@@ -35,8 +37,8 @@ package struct FailedLogins: Sendable {
     }
 
     /// Those whose minute is over.
-    package mutating func take(at now: UInt64) -> [Source: UInt64] {
-        let over = counts.filter { $0.key.time + CountFailures.minute <= now }
+    package mutating func take(at now: WallTime) -> [Source: UInt64] {
+        let over = counts.filter { $0.key.time.adding(milliseconds: CountFailures.minute) <= now }
         for source in over.keys { counts[source] = nil }
         return over
     }

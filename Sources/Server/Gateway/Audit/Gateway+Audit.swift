@@ -34,7 +34,7 @@ extension Gateway {
             return act
         }
         guard let actor = own?.actor else { return own }
-        guard !UserID(trusted: actor).isSpeaker else { return nil }
+        guard !UserID(trusted: actor.raw).isSpeaker else { return nil }
         own?.address = AuditScope.address?.description
         return own
     }
@@ -52,10 +52,10 @@ extension Gateway {
         } catch { throw explanation(of: error, "audit") }
     }
 
-    private func keyID(of name: String?) async throws -> UInt64 {
-        guard let name, UserID(name) != nil else { return 0 }
-        if let known = try reading.keyID(of: name) { return known }
-        return try await account(name)?.keyID ?? 0
+    private func keyID(of name: ByteString?) async throws -> UInt64 {
+        guard let name, let user = UserID(name.raw) else { return 0 }
+        if let known = try reading.keyID(of: user) { return known }
+        return try await account(user)?.keyID ?? 0
     }
 
     private func monthKeys() async throws -> MonthKeys {
@@ -75,12 +75,17 @@ extension Gateway {
     /// Hands over the failed logins of minutes that are over; of all, where the node is about to stop.
     package func reportFailedLogins(all: Bool = false) async throws(MatrixError) {
         let now = time
-        let counted = failedLogins.withLock { $0.take(at: all ? .max : now) }
+        let counted = failedLogins.withLock { $0.take(at: all ? .distantFuture : now) }
         guard !counted.isEmpty else { return }
         do throws(MatrixError) {
             var tallies: [CountFailures.Tally] = []
             for (source, count) in counted {
-                let act = AuditAct("login", .failed, address: source.network, subject: source.user)
+                let act = AuditAct(
+                    "login",
+                    .failed,
+                    address: source.network,
+                    subject: source.user.map { ByteString($0) }
+                )
                 tallies.append(
                     .init(time: source.time, count: count, draft: try await draft(of: act))
                 )
@@ -106,7 +111,7 @@ extension Call {
             var user = localUser(name)
             if let typed = user, (try? gateway.reading.keyID(of: typed)) == nil { user = nil }
             let source = FailedLogins.Source(
-                time: time / CountFailures.minute * CountFailures.minute,
+                time: time.subtracting(milliseconds: time.milliseconds % CountFailures.minute),
                 user: user,
                 network: request.remoteAddress.site.description
             )
@@ -127,7 +132,7 @@ extension Call {
         ]
         let address = request.remoteAddress.description
         try await gateway.record(
-            AuditAct("login", actor: person.userID, address: address, details: details)
+            AuditAct("login", actor: ByteString(person.userID), address: address, details: details)
         )
     }
 }

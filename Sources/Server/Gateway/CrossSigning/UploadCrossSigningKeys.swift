@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// `POST /_matrix/client/v3/keys/device_signing/upload`
@@ -51,7 +52,7 @@ extension Call {
         for usage: String
     ) throws(MatrixError) -> [UInt8] {
         guard let key = try body.object(name) else { return [] }
-        guard try key.needText("user_id") == user,
+        guard try UserID(key.needText("user_id")) == user,
             try key.texts("usage")?.contains(usage) == true,
             try key.needObject("keys").count == 1, key.rawBytes.count <= vouchingBytesMax
         else {
@@ -63,8 +64,8 @@ extension Call {
         do throws(JSONError) { bytes = try key.canonical(omitting: ["unsigned"]) } catch {
             throw MatrixError(error)
         }
-        guard let id = CrossSigningKeys.id(of: bytes), Base64.decode(id)?.count == 32,
-            try key.needObject("keys")[KeySignature.name(id)] != nil
+        guard let id = CrossSigningKeys.id(of: bytes), Base64.decode(id.raw)?.count == 32,
+            try key.needObject("keys")[KeySignature.name(id).raw] != nil
         else {
             throw .invalidParam(
                 "\(name) must contain one Ed25519 key whose ID is ed25519:<public key>"
@@ -82,8 +83,8 @@ extension Call {
         for key in [keys.selfSigning, keys.userSigning] where !key.isEmpty {
             guard let id = CrossSigningKeys.id(of: master),
                 let object = try? JSONDocument(parsing: key).root,
-                let signature = object["signatures"]?[user]?[KeySignature.name(id)]?.string,
-                SignedKey.isSignature(signature, by: id, of: key)
+                let signature = object["signatures"]?[user.raw]?[KeySignature.name(id).raw]?.string,
+                SignedKey.isSignature(signature, by: id.raw, of: key)
             else {
                 throw MatrixError(
                     .invalidSignature,

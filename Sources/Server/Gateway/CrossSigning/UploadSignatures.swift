@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// `POST /_matrix/client/v3/keys/signatures/upload`
@@ -16,26 +17,27 @@ extension Endpoint {
                 "A request may contain at most \(AddSignatures.countMax) signed keys"
             )
         }
+        var users: [(id: UserID, keys: JSONView)] = []
         var signatureCount = 0
         for user in body.members {
-            _ = try UserID.parse(user.key, in: "The request body")
+            users.append((try UserID.parse(user.key, in: "The request body"), user.value))
             for object in user.value.members {
                 try MatrixError.checkKey(object.key, "A key ID")
-                signatureCount += object.value["signatures"]?[call.user]?.count ?? 0
+                signatureCount += object.value["signatures"]?[call.user.raw]?.count ?? 0
             }
         }
         guard signatureCount <= signatureLimit else {
             throw MatrixError.tooLarge("A request may contain at most \(signatureLimit) signatures")
         }
-        let view = try await call.gateway.reading.latest(body.members.map(\.key) + [call.user])
+        let view = try await call.gateway.reading.latest(users.map(\.id) + [call.user])
         let signer = try Signer(call.user, view)
         var good: [KeySignature] = []
         var failures: [JSONValue.Member] = []
-        for user in body.members {
+        for user in users {
             var failed: [JSONValue.Member] = []
-            for object in user.value.members {
+            for object in user.keys.members {
                 do throws(MatrixError) {
-                    good += try signer.check(object.value, of: user.key, object.key)
+                    good += try signer.check(object.value, of: user.id, ByteString(object.key))
                 } catch {
                     let failure: JSONValue = [
                         "errcode": .string(error.code.rawValue), "error": .string(error.message),
@@ -43,7 +45,7 @@ extension Endpoint {
                     failed.append(.init(object.key, failure))
                 }
             }
-            if !failed.isEmpty { failures.append(.init(user.key, .object(failed))) }
+            if !failed.isEmpty { failures.append(.init(user.id.raw, .object(failed))) }
         }
         guard good.count <= AddSignatures.countMax else {
             throw MatrixError.tooLarge(
@@ -67,11 +69,11 @@ private let signatureLimit = 4 * AddSignatures.countMax
 
 /// Somebody who signs keys, with the keys they may do it with.
 private struct Signer {
-    let user: String
+    let user: UserID
     let view: ReadView
     let keys: CrossSigningKeys
 
-    init(_ user: String, _ view: ReadView) throws(MatrixError) {
+    init(_ user: UserID, _ view: ReadView) throws(MatrixError) {
         self.user = user
         self.view = view
         keys = try view.crossSigningKeys(of: user) ?? CrossSigningKeys()
@@ -81,20 +83,25 @@ private struct Signer {
     /// had already, by devices that may be gone.
     func check(
         _ object: JSONView,
-        of target: String,
-        _ id: String
+        of target: UserID,
+        _ id: ByteString
     ) throws(MatrixError) -> [KeySignature] {
         guard let stored = try stored(target, id) else {
             throw .notFound("The signed device or cross-signing key was not found")
         }
         var found: [KeySignature] = []
-        for signature in object["signatures"]?[user]?.members ?? JSONView.emptyObject.members {
+        for signature in object["signatures"]?[user.raw]?.members ?? JSONView.emptyObject.members {
             guard let text = signature.value.string, text.utf8.count <= 128,
-                let key = try publicKey(signature.key, of: stored.signers),
+                let key = try publicKey(ByteString(signature.key), of: stored.signers),
                 SignedKey.isSignature(text, by: key, of: stored.published)
             else { continue }
             found.append(
-                KeySignature(target: target, targetID: id, keyID: signature.key, signature: text)
+                KeySignature(
+                    target: target,
+                    targetID: id,
+                    keyID: ByteString(signature.key),
+                    signature: text
+                )
             )
         }
         guard !found.isEmpty else {
@@ -116,10 +123,12 @@ private struct Signer {
     /// Devices are vouched for by the self-signing key, other people by the user-signing key, and the own
     /// master key by devices. Were devices to vouch for each other, whoever has one could make others.
     private func stored(
-        _ target: String,
-        _ id: String
+        _ target: UserID,
+        _ id: ByteString
     ) throws(MatrixError) -> (published: [UInt8], signers: Signers)? {
-        if target == user, let device = try view.deviceKeys(of: user, id), !device.isEmpty {
+        if target == user, let device = try view.deviceKeys(of: user, DeviceID(trusted: id.raw)),
+            !device.isEmpty
+        {
             return (device, .key(keys.selfSigning))
         }
         guard let master = try view.crossSigningKeys(of: target)?.master,
@@ -130,19 +139,19 @@ private struct Signer {
 
     /// In base64; nil where a key of this name may not sign it.
     private func publicKey(
-        _ keyID: String,
+        _ keyID: ByteString,
         of signers: Signers
     ) throws(MatrixError) -> String? {
         switch signers {
         case .key(let vouching):
             return CrossSigningKeys.id(of: vouching).flatMap {
-                keyID == KeySignature.name($0) ? $0 : nil
+                keyID == KeySignature.name($0) ? $0.raw : nil
             }
         case .devices:
             guard let device = KeySignature.device(of: keyID),
                 let published = try view.deviceKeys(of: user, device)
             else { return nil }
-            return (try? JSONDocument(parsing: published).root)?["keys"]?[keyID]?.string
+            return (try? JSONDocument(parsing: published).root)?["keys"]?[keyID.raw]?.string
         }
     }
 }

@@ -1,7 +1,8 @@
 package import HTTPService
 import Homeserver
 import Identity
-import MatrixModel
+package import MatrixModel
+import Primitives
 import Synchronization
 import Threads
 
@@ -11,7 +12,7 @@ package final class DeskCommands: Sendable {
     /// Runs a command and returns its last line; `progress` takes those before it.
     package typealias Run =
         @Sendable (
-            _ request: [UInt8], _ userID: String, _ address: String, _ progress: (String) -> Void
+            _ request: [UInt8], _ userID: UserID, _ address: String, _ progress: (String) -> Void
         ) -> String
 
     /// Under way on this node, also where nobody waits for them any more.
@@ -32,7 +33,7 @@ package final class DeskCommands: Sendable {
     private let gateway: Gateway
     private let run: Run
     /// Whose they are.
-    private let underWay = Mutex<[String]>([])
+    private let underWay = Mutex<[UserID]>([])
 
     package init(_ gateway: Gateway, run: @escaping Run) {
         self.gateway = gateway
@@ -46,7 +47,7 @@ package final class DeskCommands: Sendable {
                 gateway.run(
                     request.template,
                     responder,
-                    for: request.remoteAddress.network.description
+                    for: ByteString(request.remoteAddress.network.description)
                 ) { [self] in
                     try start(request, by: try await caller(of: request), responder)
                     return nil
@@ -57,27 +58,27 @@ package final class DeskCommands: Sendable {
         router.add(.post, "/_matrix/client/unstable/warbler/command", for: .login, route)
     }
 
-    private func caller(of request: HTTPRequest) async throws -> String {
+    private func caller(of request: HTTPRequest) async throws -> UserID {
         let call = Call(gateway: gateway, request: request, authenticated: nil)
         // Who is known guesses no tokens, and is not kept out by neighbours who do.
         guard let token = request.bearerToken,
             gateway.deviceGrant.holder(of: token, now: gateway.time) != nil
         else {
             try call.admit(nil, at: .admin)
-            try gateway.limit(.unknownToken, request.remoteAddress.network.description)
+            try gateway.limit(.unknownToken, ByteString(request.remoteAddress.network.description))
             throw Self.loggedOut
         }
         // By the login first: one that was stolen uses up nothing of its person's once it has ended.
-        try gateway.limit(.other, "desk login \(token.prefix(20))")
+        try gateway.limit(.other, ByteString("desk login \(token.prefix(20))"))
         let person = try await gateway.deskHolder(of: token)
         // That read has brought the lists up to date, too.
         try call.admit(person?.role, at: .admin)
         guard let person, person.obstacle == nil else { throw Self.loggedOut }
-        try gateway.limit(.other, "desk of \(person.userID)")
+        try gateway.limit(.other, ByteString("desk of \(person.userID)"))
         return person.userID
     }
 
-    private func start(_ request: HTTPRequest, by user: String, _ responder: Responder) throws {
+    private func start(_ request: HTTPRequest, by user: UserID, _ responder: Responder) throws {
         try underWay.withLock { users in
             guard users.count < Self.commandsMax,
                 users.count(where: { $0 == user }) < Self.commandsPerPersonMax

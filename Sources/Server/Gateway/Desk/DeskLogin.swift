@@ -4,6 +4,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// `warbler login`: the device grant (RFC 8628), with one step more. The page gives who approves an *answer*, and only a
@@ -37,9 +38,9 @@ extension Endpoint {
                 now: call.time,
                 random: call.gateway.node.random
             )
-            let shown = Base32.grouped(codes.user, by: "-")
+            let shown = Base32.grouped(codes.userCode, by: "-")
             return HTTPResponse(oauth: [
-                "device_code": .string(codes.device), "user_code": .string(shown),
+                "device_code": .string(codes.deviceCode), "user_code": .string(shown),
                 "verification_uri": .string("\(issuer)device"),
                 "verification_uri_complete": .string("\(issuer)device?user_code=\(shown)"),
                 "expires_in": .integer(Int64(DeviceGrant.codeLifetime / 1_000)),
@@ -68,8 +69,8 @@ extension Call {
         )
         guard let answer = fields["confirmation_code"].map(DeviceGrant.plain) else { throw pending }
         try gateway.take([
-            .init(.loginPerAddress, request.remoteAddress.network.description),
-            .init(.failedLogin, "desk \(code)"),
+            .init(.loginPerAddress, ByteString(request.remoteAddress.network.description)),
+            .init(.failedLogin, ByteString("desk \(code)")),
         ])
         guard let approval = try await gateway.reading.deskApproval(of: code),
             Self.isEqual(answer, grant.answer(to: code, by: approval.userID))
@@ -82,7 +83,7 @@ extension Call {
                 "This account has no active administrative role. Contact an owner of the server."
             )
         }
-        let end = time + DeviceGrant.loginLifetime
+        let end = time.adding(milliseconds: DeviceGrant.loginLifetime)
         let token = grant.token(
             for: .init(
                 userID: person.userID,
@@ -101,7 +102,7 @@ extension Call {
         return HTTPResponse(oauth: [
             "access_token": .string(token), "token_type": "Bearer",
             "expires_in": .integer(Int64(DeviceGrant.loginLifetime / 1_000)),
-            "user_id": .string(person.userID), "role": .string(person.role.name),
+            "user_id": .string(person.userID.raw), "role": .string(person.role.name),
         ])
     }
 
@@ -122,7 +123,7 @@ extension Call {
     ) async throws {
         let act = AuditAct(
             name,
-            actor: person.userID,
+            actor: ByteString(person.userID),
             role: person.role.name,
             address: request.remoteAddress.description,
             details: [AuditDetail("method", "cli")]

@@ -53,7 +53,8 @@ extension Page {
 
 extension Call {
     func deskQuestion(_ code: String, on form: LoginForm) -> HTTPResponse {
-        let (words, user) = (DeskWords.of(form.language), form.login.person?.userID ?? "")
+        let (words, user) = (DeskWords.of(form.language), form.login.person?.userID)
+        let role = user.map { gateway.role(of: $0) } ?? .person
         let isNear = gateway.deviceGrant.wasAskedFor(
             code,
             from: request.remoteAddress.household.description
@@ -64,8 +65,8 @@ extension Call {
             status: 200,
             """
             <h1>\(words.question)</h1>
-            <p>\(form.words.youAre.filled(with: user))</p>
-            <p>\(words.whatItMay.filled(with: gateway.role(of: user).name))</p>
+            <p>\(form.words.youAre.filled(with: user?.raw ?? ""))</p>
+            <p>\(words.whatItMay.filled(with: role.name))</p>
             <p class="note">\(words.onlyIfYours)<br><code>\(Base32.grouped(code, by: "-"))</code></p>
             \(warning)
             <form method="post" action="login">
@@ -89,7 +90,7 @@ extension Call {
         let approval = DeskApproval(
             userID: person.userID,
             passwordVersion: person.passwordVersion,
-            expiresAt: time + DeviceGrant.codeLifetime
+            expiresAt: time.adding(milliseconds: DeviceGrant.codeLifetime)
         )
         do throws(MatrixError) {
             try await perform(.approveDeskCode(ApproveDeskCode(code, approval)), in: .control)

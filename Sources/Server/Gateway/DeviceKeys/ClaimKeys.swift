@@ -1,6 +1,7 @@
 import HTTPService
 import Homeserver
 import MatrixModel
+import Primitives
 import Threads
 
 /// `POST /_matrix/client/v3/keys/claim`
@@ -42,14 +43,14 @@ extension Call {
                 }
                 try MatrixError.checkKey(algorithm, "An algorithm name")
                 let deviceID = try DeviceID.parse(device.key, in: "one_time_keys")
-                wishes.append(ClaimKeys.Wish(deviceID: deviceID.raw, algorithm: algorithm))
+                wishes.append(ClaimKeys.Wish(deviceID: deviceID, algorithm: ByteString(algorithm)))
             }
             count += wishes.count
             guard wishes.count <= SendToDevice.messagesMax, count <= devicesMax else {
                 throw .tooLarge("A request may specify at most \(devicesMax) devices")
             }
             guard !wishes.isEmpty else { continue }
-            commands.append(ClaimKeys(userID: owner.raw, wishes: wishes, claimant: self.user))
+            commands.append(ClaimKeys(userID: owner, wishes: wishes, claimant: self.user))
         }
         return commands
     }
@@ -64,7 +65,7 @@ extension Call {
             .bytesPerDay,
             user,
             cost: Double(keys.utf8.count),
-            now: monotonicMilliseconds()
+            now: .now
         )
         return keys
     }

@@ -17,10 +17,10 @@ extension Endpoint {
         prefixes: unstable
     ) { call in
         let body = try call.body()
-        let id = try body.needText("device_id")
+        let id = DeviceID(try body.needText("device_id"))
         let name = try body.text("initial_device_display_name") ?? "Dehydrated device"
         let data = Array(try body.needObject("device_data").rawBytes)
-        guard DeviceID(id) != nil, name.utf8.count <= NewDevice.nameBytesMax else {
+        guard let id, name.utf8.count <= NewDevice.nameBytesMax else {
             throw MatrixError.invalidParam(
                 "device_id must be 1 to 255 bytes long, and initial_device_display_name at most 256 bytes"
             )
@@ -40,7 +40,7 @@ extension Endpoint {
         guard !command.published.isEmpty else { throw MatrixError.missingParam("device_keys") }
         try await call.payForSpread()
         try await call.performUnlessRevoked(.setDehydratedDevice(command))
-        return Reply(["device_id": .string(id)])
+        return Reply(["device_id": .string(id.raw)])
     }
 
     static let getDehydratedDevice = Endpoint(
@@ -65,7 +65,7 @@ extension Endpoint {
             .removeDevices(RemoveDevices(userID: call.user, deviceIDs: [id])),
             in: call.session.partition
         )
-        return Reply(["device_id": .string(id)])
+        return Reply(["device_id": .string(id.raw)])
     }
 
     /// Takes nothing away: who wakes the device up may be cut off half-way, and begin again.
@@ -80,11 +80,12 @@ extension Endpoint {
                 "Invalid next_batch parameter: not a pagination token for this device"
             )
         }
-        guard try await call.dehydratedDevice().id == call.path("deviceId") else {
+        let device = try await call.dehydratedDevice().id
+        guard device == DeviceID(call.path("deviceId")) else {
             throw MatrixError.forbidden("The device ID does not match your dehydrated device")
         }
         let (messages, last) = try await call.latest(call.user)
-            .messages(to: call.path("deviceId"), of: call.user, after: StreamPosition(since))
+            .messages(to: device, of: call.user, after: StreamPosition(since))
         return Reply { writer in
             writer.key("events")
             writer.array { writer in
@@ -102,7 +103,7 @@ extension Endpoint {
 }
 
 extension Call {
-    fileprivate func dehydratedDevice() async throws -> (id: String, data: [UInt8]) {
+    fileprivate func dehydratedDevice() async throws -> (id: DeviceID, data: [UInt8]) {
         guard let found = try await latest(user).dehydratedDevice(of: user) else {
             throw MatrixError.notFound("Dehydrated device not found")
         }

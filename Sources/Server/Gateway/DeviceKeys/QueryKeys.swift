@@ -1,5 +1,6 @@
 import HTTPService
 import MatrixModel
+import Primitives
 import Reading
 import Sync
 
@@ -12,7 +13,7 @@ extension Endpoint {
         guard wanted.count <= 10_000 else {
             throw MatrixError.tooLarge("A request may specify at most 10,000 users")
         }
-        var users: [(id: String, devices: [String])] = []
+        var users: [(id: UserID, devices: [DeviceID])] = []
         for member in wanted.members {
             guard let devices = member.value.strings ?? (member.value.isNull ? [] : nil) else {
                 throw MatrixError.badJSON(
@@ -22,10 +23,11 @@ extension Endpoint {
             // Clients pass along member lists unchecked, so one malformed ID must not fail the query.
             guard let user = UserID(member.key) else { continue }
             for device in devices { try MatrixError.checkKey(device, "A device ID") }
-            users.append((user.raw, devices))
+            // A malformed device ID matches no device.
+            users.append((user, devices.map { DeviceID(trusted: $0) }))
         }
         let reading = call.gateway.reading
-        var found: [(id: String, keys: ReadView.PublicKeys)] = []
+        var found: [(id: UserID, keys: ReadView.PublicKeys)] = []
         if let view = try? await reading.latest(users.map(\.id) + [call.user]) {
             found = try users.compactMap { try call.keys(of: $0, in: view) }
         } else {
@@ -60,9 +62,9 @@ extension Endpoint {
 
 extension Call {
     fileprivate func keys(
-        of user: (id: String, devices: [String]),
+        of user: (id: UserID, devices: [DeviceID]),
         in view: ReadView
-    ) throws(MatrixError) -> (id: String, keys: ReadView.PublicKeys)? {
+    ) throws(MatrixError) -> (id: UserID, keys: ReadView.PublicKeys)? {
         try view.publicKeys(of: user.id, user.devices, for: requester).map { (user.id, $0) }
     }
 }
@@ -70,7 +72,7 @@ extension Call {
 extension JSONWriter {
     fileprivate mutating func keys(
         _ name: StaticString,
-        _ found: [(id: String, keys: ReadView.PublicKeys)],
+        _ found: [(id: UserID, keys: ReadView.PublicKeys)],
         _ key: (ReadView.PublicKeys) -> JSONValue?
     ) {
         self.key(name)
@@ -92,8 +94,10 @@ extension Endpoint {
             throw MatrixError.missingParam("from and to")
         }
         let rooms = try await call.ownAccount().roomsJoined()
-        let lists = try await call.gateway.reading.latest(rooms + [call.user])
-            .deviceLists(for: call.requester, from: from, to: to)
+        let lists = try await call.gateway.reading.latest(
+            rooms.map { ByteString($0) } + [ByteString(call.user)]
+        )
+        .deviceLists(for: call.requester, from: from, to: to)
         var writer = JSONWriter()
         lists.writeLists(into: &writer)
         return Reply(writer.finish())

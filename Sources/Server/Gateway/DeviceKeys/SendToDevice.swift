@@ -1,6 +1,7 @@
 import HTTPService
 import Homeserver
 import MatrixModel
+import Primitives
 
 /// `PUT /_matrix/client/v3/sendToDevice/{eventType}/{txnId}`
 /// <https://spec.matrix.org/v1.19/client-server-api/#put_matrixclientv3sendtodeviceeventtypetxnid>
@@ -14,7 +15,7 @@ extension Endpoint {
         try MatrixError.checkKey(type, "The event type")
         let transaction = try call.transactionID()
         let body = try call.body(bytesMax: call.settings.limits.toDeviceBodyBytes)
-        let messages = try call.messages(of: type, try body.needObject("messages"))
+        let messages = try call.messages(of: ByteString(type), try body.needObject("messages"))
         let sent = await call.forEach(messages) { message in
             // One for each user: who repeats the request reaches those who were missed, and nobody twice.
             let command = Command(
@@ -31,7 +32,7 @@ extension Endpoint {
 
 extension Call {
     fileprivate func messages(
-        of type: String,
+        of type: ByteString,
         _ wanted: JSONView
     ) throws(MatrixError) -> [SendToDevice] {
         var commands: [SendToDevice] = []
@@ -51,7 +52,7 @@ extension Call {
                 }
                 messages.append(
                     SendToDevice.Message(
-                        deviceID: try DeviceID.parse(device.key, in: "messages").raw,
+                        deviceID: try DeviceID.parse(device.key, in: "messages"),
                         content: Array(device.value.rawBytes)
                     )
                 )
@@ -62,7 +63,7 @@ extension Call {
             }
             guard !messages.isEmpty else { continue }
             commands.append(
-                SendToDevice(sender: user, target: recipient.raw, type: type, messages: messages)
+                SendToDevice(sender: user, target: recipient, type: type, messages: messages)
             )
         }
         return commands

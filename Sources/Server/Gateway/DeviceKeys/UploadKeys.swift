@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 import Sync
 
@@ -49,10 +50,10 @@ extension Call {
     }
 
     /// A device's identity keys as it signed them; empty where there are none.
-    func identityKeys(_ body: JSONView, of device: String) throws(MatrixError) -> [UInt8] {
+    func identityKeys(_ body: JSONView, of device: DeviceID) throws(MatrixError) -> [UInt8] {
         guard let keys = try body.object("device_keys") else { return [] }
-        guard try keys.needText("user_id") == user,
-            try keys.needText("device_id") == device
+        guard try UserID(keys.needText("user_id")) == user,
+            try DeviceID(keys.needText("device_id")) == device
         else {
             throw .invalidParam(
                 "The user_id and device_id in device_keys must match the logged-in user and device"
@@ -99,7 +100,7 @@ extension JSONView {
                 throw .tooLarge("A key must not be larger than \(keyBytesMax) bytes")
             }
             do throws(JSONError) {
-                found.append(NamedKey(name: key, content: try member.value.canonical()))
+                found.append(NamedKey(name: ByteString(key), content: try member.value.canonical()))
             } catch {
                 throw MatrixError(error)
             }

@@ -19,7 +19,7 @@ extension Endpoint {
         // An empty list would mean all of them to the account.
         guard !devices.isEmpty else { return .empty }
         try await call.perform(
-            .removeDevices(RemoveDevices(userID: call.user, deviceIDs: unique.sorted().map(\.raw))),
+            .removeDevices(RemoveDevices(userID: call.user, deviceIDs: unique.sorted())),
             confirmedBy: account
         )
         return .empty

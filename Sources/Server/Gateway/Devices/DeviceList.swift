@@ -3,6 +3,7 @@ import Homeserver
 import Identity
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// `GET /_matrix/client/v3/devices`
@@ -19,10 +20,10 @@ extension Call {
     func describe(_ device: AccountView.Device) -> JSONValue {
         let seen = gateway.lastSeen[user, device.id]
         return [
-            "device_id": .string(device.id), "user_id": .string(user),
+            "device_id": .string(device.id.raw), "user_id": .string(user.raw),
             "display_name": device.name.map { .string($0) } ?? .null,
             "last_seen_ip": seen.map { .string($0.address) } ?? .null,
-            "last_seen_ts": seen.map { .integer(Int64(clamping: $0.time)) } ?? .null,
+            "last_seen_ts": seen.map { .integer(Int64(clamping: $0.time.milliseconds)) } ?? .null,
         ]
     }
 }

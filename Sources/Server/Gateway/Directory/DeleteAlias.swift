@@ -3,6 +3,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import MatrixRules
+import Primitives
 import Reading
 
 /// `DELETE /_matrix/client/v3/directory/room/{roomAlias}`
@@ -37,23 +38,23 @@ extension Call {
     ///
     /// A former member could otherwise delete a room's alias and point it at another room. The
     /// creator can still release the alias of a room that has no members left.
-    fileprivate func mayDeleteAsCreator(_ creator: String, in roomID: String) async throws -> Bool {
+    fileprivate func mayDeleteAsCreator(_ creator: UserID, in roomID: RoomID) async throws -> Bool {
         guard creator == user else { return false }
         guard let room = try await latest(roomID).room(roomID) else { return true }
         return try room.membership(of: user) == .join || room.firstJoined { _ in true } == nil
     }
 
-    fileprivate func mayManageAliases(of roomID: String) async throws -> Bool {
+    fileprivate func mayManageAliases(of roomID: RoomID) async throws -> Bool {
         guard let room = try await latest(roomID).room(roomID),
             try room.membership(of: user) == .join
         else { return false }
         return try room.power()?
-            .permits(userID, sending: "m.room.canonical_alias", isState: true) ?? false
+            .permits(user, sending: "m.room.canonical_alias", isState: true) ?? false
     }
 
     /// A room stops calling itself by an alias that will point to nothing.
-    fileprivate func withdraw(_ alias: String, from roomID: String) async throws {
-        let type = "m.room.canonical_alias"
+    fileprivate func withdraw(_ alias: RoomAlias, from roomID: RoomID) async throws {
+        let type: ByteString = "m.room.canonical_alias"
         let state: [UInt8]
         do {
             state = try await latest(roomID).stateEvent(
@@ -68,7 +69,7 @@ extension Call {
         }
         let before = try JSONValue(parsing: state)
         var content = before
-        func isIt(_ value: JSONValue?) -> Bool { value?.string?.sameBytes(as: alias) == true }
+        func isIt(_ value: JSONValue?) -> Bool { value?.string.flatMap { RoomAlias($0) } == alias }
         if isIt(content["alias"]) { content["alias"] = nil }
         if let others = content["alt_aliases"]?.elements {
             content["alt_aliases"] = .array(others.filter { !isIt($0) })

@@ -11,22 +11,23 @@ extension Endpoint {
             throw MatrixError.notFound("Room alias not found")
         }
         return Reply([
-            "room_id": .string(roomID), "servers": [.string(call.settings.serverName)],
+            "room_id": .string(roomID.raw), "servers": [.string(call.settings.serverName)],
         ])
     }
 }
 
 extension Call {
-    func alias() throws(MatrixError) -> String {
-        let text = path("roomAlias")
-        guard RoomAlias(text) != nil else { throw .invalidParam("Invalid room alias") }
-        return text
+    func alias() throws(MatrixError) -> RoomAlias {
+        guard let alias = RoomAlias(path("roomAlias")) else {
+            throw .invalidParam("Invalid room alias")
+        }
+        return alias
     }
 
     /// An alias that this server gives out.
-    func localAlias() throws(MatrixError) -> String {
+    func localAlias() throws(MatrixError) -> RoomAlias {
         let alias = try alias()
-        guard RoomAlias(trusted: alias).serverName == settings.serverName else {
+        guard alias.serverName == settings.serverName else {
             throw .invalidParam("This room alias belongs to another server")
         }
         return alias

@@ -23,10 +23,10 @@ extension Endpoint {
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mutual_rooms>
 extension Endpoint {
     static let mutualRooms = Endpoint(.get, "/mutual_rooms", prefixes: Endpoint.first) { call in
-        guard let other = call.request.query("user_id") else {
+        guard let text = call.request.query("user_id") else {
             throw MatrixError.missingParam("user_id")
         }
-        guard UserID(other) != nil, other != call.user else {
+        guard let other = UserID(text), other != call.user else {
             throw MatrixError.invalidParam("user_id must be the ID of another user")
         }
         return Reply(

@@ -9,8 +9,7 @@ import Reading
 extension Endpoint {
     static let setAlias = Endpoint(.put, "/directory/room/{roomAlias}", rate: .message) { call in
         let alias = try call.localAlias()
-        let roomID = try call.body().needText("room_id")
-        guard RoomID(roomID) != nil else {
+        guard let roomID = RoomID(try call.body().needText("room_id")) else {
             throw MatrixError.invalidParam("room_id is not a valid room ID")
         }
         guard try await call.room(roomID).membership(of: call.user) == .join else {

@@ -1,6 +1,7 @@
 import Encryption
 import HTTPService
 import MatrixModel
+import Primitives
 import Threads
 
 /// `GET /_matrix/client/v3/voip/turnServer`
@@ -11,7 +12,7 @@ import Threads
 extension Endpoint {
     static let turnServer = Endpoint(.get, "/voip/turnServer") { call in
         guard let relay = call.settings.relay else { return .empty }
-        let end = call.time / 1_000 + UInt64(relay.seconds)
+        let end = call.time.milliseconds / 1_000 + UInt64(relay.seconds)
         let name = "\(end):\(call.user)"
         let code = Cipher.hmacSHA1(key: Array(relay.secret.utf8), Array(name.utf8))
         return Reply([

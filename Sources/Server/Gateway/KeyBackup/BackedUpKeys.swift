@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// `/_matrix/client/v3/room_keys/keys`, of all rooms, of one, or of one session
@@ -10,15 +11,19 @@ extension Endpoint {
     static let putAllKeys = Endpoint(.put, "/room_keys/keys", body: .toDevice) { call in
         let body = try call.largeBody()
         var keys: [BackUpKeys.Key] = []
+        // A backup accepts any text as a room ID; only its length is checked.
         for room in try body.needObject("rooms").members {
-            keys += try call.keys(try room.value.needObject("sessions"), in: room.key)
+            keys += try call.keys(
+                try room.value.needObject("sessions"),
+                in: RoomID(trusted: room.key)
+            )
         }
         return try await call.backUp(keys)
     }
 
     static let putRoomKeys = Endpoint(.put, "/room_keys/keys/{roomId}", body: .toDevice) { call in
         let sessions = try call.largeBody().needObject("sessions")
-        return try await call.backUp(try call.keys(sessions, in: call.path("roomId")))
+        return try await call.backUp(try call.keys(sessions, in: call.lookupKey("roomId")))
     }
 
     static let putKey = Endpoint(.put, "/room_keys/keys/{roomId}/{sessionId}") { call in
@@ -34,7 +39,7 @@ extension Endpoint {
     static let getRoomKeys = Endpoint(
         .get,
         "/room_keys/keys/{roomId}",
-        work: .respond { try await $0.backedUpKeys(in: $0.path("roomId")) }
+        work: .respond { try await $0.backedUpKeys(in: $0.lookupKey("roomId")) }
     )
 
     static let getKey = Endpoint(.get, "/room_keys/keys/{roomId}/{sessionId}") { call in
@@ -50,7 +55,7 @@ extension Endpoint {
     }
 
     static let deleteRoomKeys = Endpoint(.delete, "/room_keys/keys/{roomId}") { call in
-        try await call.deleteKeys(in: call.path("roomId"))
+        try await call.deleteKeys(in: call.lookupKey("roomId"))
     }
 
     static let deleteKey = Endpoint(.delete, "/room_keys/keys/{roomId}/{sessionId}") { call in
@@ -66,7 +71,10 @@ extension Call {
         get throws(MatrixError) {
             try MatrixError.checkKey(path("roomId"), "A room ID")
             try MatrixError.checkKey(path("sessionId"), "A session ID")
-            return BackedUpKeyID(roomID: path("roomId"), sessionID: path("sessionId"))
+            return BackedUpKeyID(
+                roomID: lookupKey("roomId"),
+                sessionID: ByteString(path("sessionId"))
+            )
         }
     }
 
@@ -88,11 +96,11 @@ extension Call {
 
     fileprivate func keys(
         _ sessions: JSONView,
-        in roomID: String
+        in roomID: RoomID
     ) throws(MatrixError) -> [BackUpKeys.Key] {
         var keys: [BackUpKeys.Key] = []
         for session in sessions.members {
-            let id = BackedUpKeyID(roomID: roomID, sessionID: session.key)
+            let id = BackedUpKeyID(roomID: roomID, sessionID: ByteString(session.key))
             keys.append(try key(session.value, id))
         }
         return keys
@@ -102,8 +110,8 @@ extension Call {
         _ key: JSONView,
         _ id: BackedUpKeyID
     ) throws(MatrixError) -> BackUpKeys.Key {
-        try MatrixError.checkKey(id.roomID, "A room ID")
-        try MatrixError.checkKey(id.sessionID, "A session ID")
+        try MatrixError.checkKey(id.roomID.raw, "A room ID")
+        try MatrixError.checkKey(id.sessionID.raw, "A session ID")
         guard let first = try key.integer("first_message_index"), first >= 0,
             let forwarded = try key.integer("forwarded_count"), forwarded >= 0,
             let isVerified = try key.flag("is_verified")
@@ -140,7 +148,7 @@ extension Call {
         return Reply { $0.tally(backup) }
     }
 
-    fileprivate func deleteKeys(in room: String?) async throws -> Reply {
+    fileprivate func deleteKeys(in room: RoomID?) async throws -> Reply {
         var last: BackedUpKeyID?
         while true {
             let (view, version) = try await keyBackup()

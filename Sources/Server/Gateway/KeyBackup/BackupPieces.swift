@@ -1,6 +1,7 @@
 import HTTPService
 import Homeserver
 import MatrixModel
+import Primitives
 import Reading
 import Synchronization
 import Threads
@@ -8,7 +9,7 @@ import Threads
 extension Call {
     /// The keys of a backup, of one room or of all. They may be hundreds of megabytes: those are read twice, for their
     /// length and as the client takes them. Each piece but the first counts as one more request.
-    func backedUpKeys(in room: String?) async throws -> HTTPResponse {
+    func backedUpKeys(in room: RoomID?) async throws -> HTTPResponse {
         let (view, version) = try await keyBackup()
         let all = BackupPieces(view: view, user: user, version: version, room: room)
         var measured = all
@@ -30,13 +31,13 @@ extension Call {
 
     private func source(_ all: BackupPieces, count: Int) -> BodySource {
         let pieces = Mutex(all)
-        let end = monotonicMilliseconds() + backupMilliseconds
+        let end = MonotonicTime.now.adding(milliseconds: backupMilliseconds)
         let (turns, user) = (gateway.fileTurns, user)
         return BodySource(count: count) { take in
-            turns.submit(for: user) {
+            turns.submit(for: ByteString(user)) {
                 // Of somebody who was erased meanwhile there is less than was measured.
                 let piece = pieces.withLock { $0.isOver ? nil : try? $0.next() }
-                take(piece?.isEmpty == false && monotonicMilliseconds() < end ? piece : nil)
+                take(piece?.isEmpty == false && MonotonicTime.now < end ? piece : nil)
             }
         }
     }
@@ -50,12 +51,12 @@ private let backupMilliseconds: UInt64 = 3_600_000
 /// `{"rooms":{ROOM:{"sessions":{…}},…}}`, or what one room has of that.
 private struct BackupPieces: Sendable {
     let view: ReadView
-    let user: String
+    let user: UserID
     let version: UInt64
-    let room: String?
+    let room: RoomID?
     var last: BackedUpKeyID?
     /// Of the key that was written last.
-    var openRoom: String?
+    var openRoom: RoomID?
     var isOver = false
 
     mutating func next() throws -> [UInt8] {
@@ -63,11 +64,11 @@ private struct BackupPieces: Sendable {
         let namesRooms = room == nil
         var bytes: [UInt8] = last != nil ? [] : namesRooms ? rooms : sessions
         var open = openRoom
-        func name(_ text: String) -> [UInt8] {
-            JSONValue.string(text).serialized() + [UInt8(ascii: ":")]
+        func name(_ key: some ByteStringRepresentable) -> [UInt8] {
+            JSONValue.string(key.raw).serialized() + [UInt8(ascii: ":")]
         }
         last = try view.backedUpKeys(of: user, version, in: room, after: last) { id, key in
-            if open?.sameBytes(as: id.roomID) == true {
+            if open == id.roomID {
                 bytes += ",".utf8
             } else if namesRooms {
                 if open != nil { bytes += "}},".utf8 }

@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// `/_matrix/client/v3/room_keys/version`
@@ -64,7 +65,7 @@ extension Call {
         let command = SetKeyBackup(
             userID: user,
             version: version,
-            algorithm: algorithm,
+            algorithm: ByteString(algorithm),
             authData: authData
         )
         guard

@@ -1,21 +1,26 @@
 package import Partitions
+package import Primitives
 import Synchronization
 
 /// A token bucket. Time comes in.
 struct TokenBucket: Sendable {
     private var tokens: Double
-    private var filledAt: UInt64
+    private var filledAt: MonotonicTime
     /// Taken since the other nodes were told.
     private var untold = 0.0
 
-    init(full burst: Double, at now: UInt64) {
+    init(full burst: Double, at now: MonotonicTime) {
         tokens = burst
         filledAt = now
     }
 
     /// Takes `cost` tokens, or says in how many milliseconds they will be there. A cost above the
     /// burst is taken from a full bucket, which then owes. A burst of zero means never.
-    mutating func take(_ cost: Double, _ rate: GatewaySettings.Rate, at now: UInt64) -> UInt64? {
+    mutating func take(
+        _ cost: Double,
+        _ rate: GatewaySettings.Rate,
+        at now: MonotonicTime
+    ) -> UInt64? {
         fill(rate, at: now)
         guard rate.burst > 0 else { return Self.waitMax }
         let needed = min(cost, rate.burst)
@@ -44,7 +49,7 @@ struct TokenBucket: Sendable {
     }
 
     /// Somebody else let it pass: the bucket may owe up to another full one.
-    mutating func owe(_ cost: Double, _ rate: GatewaySettings.Rate, at now: UInt64) {
+    mutating func owe(_ cost: Double, _ rate: GatewaySettings.Rate, at now: MonotonicTime) {
         fill(rate, at: now)
         tokens = max(tokens - cost, -rate.burst)
     }
@@ -53,16 +58,19 @@ struct TokenBucket: Sendable {
         tokens = min(rate.burst, tokens + cost)
     }
 
-    func isFull(_ rate: GatewaySettings.Rate, at now: UInt64) -> Bool {
+    func isFull(_ rate: GatewaySettings.Rate, at now: MonotonicTime) -> Bool {
         var copy = self
         copy.fill(rate, at: now)
         return copy.tokens >= rate.burst
     }
 
-    private mutating func fill(_ rate: GatewaySettings.Rate, at now: UInt64) {
+    private mutating func fill(_ rate: GatewaySettings.Rate, at now: MonotonicTime) {
         // Threads read the clock before they take turns here.
         guard now > filledAt else { return }
-        tokens = min(rate.burst, tokens + Double(now - filledAt) / 1_000 * rate.perSecond)
+        tokens = min(
+            rate.burst,
+            tokens + Double(now.milliseconds - filledAt.milliseconds) / 1_000 * rate.perSecond
+        )
         filledAt = now
     }
 }
@@ -72,7 +80,7 @@ struct TokenBucket: Sendable {
 package final class RateLimiter: Sendable {
     private struct Key: Hashable, Sendable {
         let kind: RateKind
-        let principal: String
+        let principal: ByteString
     }
 
     private struct State: Sendable {
@@ -100,9 +108,9 @@ package final class RateLimiter: Sendable {
     /// Takes from a bucket. Nil when it was granted, else the milliseconds to wait.
     package func take(
         _ kind: RateKind,
-        _ principal: String,
+        _ principal: some ByteStringRepresentable,
         cost: Double = 1,
-        now: UInt64
+        now: MonotonicTime
     ) -> UInt64? {
         var told: Double?
         let wait = change(kind, principal, now: now) { bucket, rate in
@@ -115,7 +123,11 @@ package final class RateLimiter: Sendable {
     }
 
     /// What `take` would say. Nothing is taken.
-    package func wait(for kind: RateKind, _ principal: String, now: UInt64) -> UInt64? {
+    package func wait(
+        for kind: RateKind,
+        _ principal: some ByteStringRepresentable,
+        now: MonotonicTime
+    ) -> UInt64? {
         change(kind, principal, now: now) { bucket, rate in
             var copy = bucket
             return copy.take(1, rate, at: now)
@@ -123,7 +135,12 @@ package final class RateLimiter: Sendable {
     }
 
     /// Takes what was used up already: up to another full bucket is owed.
-    package func owe(_ kind: RateKind, _ principal: String, cost: Double, now: UInt64) {
+    package func owe(
+        _ kind: RateKind,
+        _ principal: some ByteStringRepresentable,
+        cost: Double,
+        now: MonotonicTime
+    ) {
         var told: Double?
         _ = change(kind, principal, now: now) { bucket, rate in
             bucket.owe(cost, rate, at: now)
@@ -133,12 +150,17 @@ package final class RateLimiter: Sendable {
         if let told { share(kind, principal, told, isGivenBack: false) }
     }
 
-    private func share(_ kind: RateKind, _ principal: String, _ cost: Double, isGivenBack: Bool) {
+    private func share(
+        _ kind: RateKind,
+        _ principal: some ByteStringRepresentable,
+        _ cost: Double,
+        isGivenBack: Bool
+    ) {
         guard kind.isForCluster, !rates[kind].isLifted else { return }
         tell(
             SpentLimit(
-                limit: kind.rawValue,
-                principal: principal,
+                limit: ByteString(kind.rawValue),
+                principal: ByteString(principal),
                 cost: UInt64(cost.rounded(.up)),
                 isGivenBack: isGivenBack
             )
@@ -146,8 +168,8 @@ package final class RateLimiter: Sendable {
     }
 
     /// Takes in what another node let pass, or found not to count.
-    package func hear(_ spent: SpentLimit, now: UInt64) {
-        guard let kind = RateKind(rawValue: spent.limit), kind.isForCluster else { return }
+    package func hear(_ spent: SpentLimit, now: MonotonicTime) {
+        guard let kind = RateKind(rawValue: spent.limit.raw), kind.isForCluster else { return }
         let cost = Double(min(spent.cost, 1 << 32))
         _ = change(kind, spent.principal, now: now) { bucket, rate in
             if spent.isGivenBack {
@@ -160,19 +182,19 @@ package final class RateLimiter: Sendable {
     }
 
     /// Undoes a `take` of what turned out not to count.
-    package func giveBack(_ kind: RateKind, _ principal: String) {
+    package func giveBack(_ kind: RateKind, _ principal: some ByteStringRepresentable) {
         let rate = rates[kind]
         // A bucket that was dropped meanwhile was full.
         state.withLock {
-            $0.buckets[Key(kind: kind, principal: principal)]?.giveBack(1, rate)
+            $0.buckets[Key(kind: kind, principal: ByteString(principal))]?.giveBack(1, rate)
         }
         share(kind, principal, 1, isGivenBack: true)
     }
 
     private func change(
         _ kind: RateKind,
-        _ principal: String,
-        now: UInt64,
+        _ principal: some ByteStringRepresentable,
+        now: MonotonicTime,
         _ body: (inout TokenBucket, GatewaySettings.Rate) -> UInt64?
     ) -> UInt64? {
         let rate = rates[kind]
@@ -187,7 +209,7 @@ package final class RateLimiter: Sendable {
             }
             return body(
                 &state.buckets[
-                    Key(kind: kind, principal: principal),
+                    Key(kind: kind, principal: ByteString(principal)),
                     default: TokenBucket(full: rate.burst, at: now)
                 ],
                 rate

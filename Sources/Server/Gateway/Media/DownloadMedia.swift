@@ -4,6 +4,7 @@ import HTTPService
 import Homeserver
 import MatrixModel
 import Media
+import Primitives
 import Reading
 import Synchronization
 import Threads
@@ -109,7 +110,7 @@ extension Call {
         let next = Mutex(range.lowerBound)
         let (gateway, user, template) = (gateway, user, request.template)
         return BodySource(count: range.count) { take in
-            gateway.fileTurns.submit(for: user) {
+            gateway.fileTurns.submit(for: ByteString(user)) {
                 let start = next.withLock { $0 }
                 // In steps of whole frames, wherever it began.
                 let end = min((start / pieceBytes + 1) * pieceBytes, range.upperBound)

@@ -1,3 +1,5 @@
+import MatrixModel
+import Primitives
 import Synchronization
 import Threads
 
@@ -53,24 +55,25 @@ final class MediaNews: Sendable {
     private static let waitingMax = 20
 
     private let alarms: Alarms
-    private let waiting = Mutex<[String: Int]>([:])
-    private let bells = Mutex<[String: [Bell]]>([:])
+    private let waiting = Mutex<[UserID: Int]>([:])
+    private let bells = Mutex<[ByteString: [Bell]]>([:])
 
     init(_ alarms: Alarms) { self.alarms = alarms }
 
     /// Something happened to a file.
     func tell(_ id: String) {
-        for bell in bells.withLock({ $0[id] }) ?? [] { bell.ring() }
+        for bell in bells.withLock({ $0[ByteString(id)] }) ?? [] { bell.ring() }
     }
 
     /// Looks until there is something to see, or the time is over.
     func first<Found: Sendable>(
         about id: String,
-        for user: String,
+        for user: UserID,
         withinMilliseconds patience: UInt64,
         _ look: () async throws -> Found?
     ) async throws -> Found? {
         if let found = try await look() { return found }
+        let id = ByteString(id)
         let mayWait = waiting.withLock { waiting in
             guard waiting[user, default: 0] < Self.waitingMax else { return false }
             waiting[user, default: 0] += 1
@@ -92,11 +95,12 @@ final class MediaNews: Sendable {
                 if bells[id]?.isEmpty == true { bells[id] = nil }
             }
         }
-        let end = monotonicMilliseconds() + patience
+        let end = MonotonicTime.now.adding(milliseconds: patience)
         while true {
             if let found = try await look() { return found }
-            let now = monotonicMilliseconds()
-            guard now < end, await bell.wait(alarms, milliseconds: end - now) else { return nil }
+            let now = MonotonicTime.now
+            guard now < end, await bell.wait(alarms, milliseconds: end.milliseconds(since: now))
+            else { return nil }
         }
     }
 }

@@ -8,7 +8,7 @@ final class TransferPlace: Sendable {
     private static let perPersonMax: UInt64 = 256
 
     private let transfers: AmountsUnderWay
-    private let user: String
+    private let user: UserID
     private let weight: UInt64
 
     /// - Parameter weight: for how many it counts.

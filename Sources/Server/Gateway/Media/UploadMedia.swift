@@ -44,14 +44,14 @@ extension Endpoint {
         rate: .upload
     ) { call in
         let id = call.mintMediaID()
-        let until = call.time + uploadMilliseconds
+        let until = call.time.adding(milliseconds: uploadMilliseconds)
         try await call.perform(
             .awaitMedia(AwaitMedia(userID: call.user, mediaID: id.text, until: until)),
             in: id.partition
         )
         return Reply([
             "content_uri": .string(call.uri(of: id)),
-            "unused_expires_at": .integer(Int64(clamping: until)),
+            "unused_expires_at": .integer(Int64(clamping: until.milliseconds)),
         ])
     }
 
@@ -161,10 +161,10 @@ extension Call {
 /// What an upload takes of a person's space, until it has ended.
 private final class MediaSpace {
     private let gateway: Gateway
-    private let user: String
+    private let user: UserID
     private var taken: UInt64 = 0
 
-    init(_ gateway: Gateway, _ user: String) {
+    init(_ gateway: Gateway, _ user: UserID) {
         self.gateway = gateway
         self.user = user
     }

@@ -24,7 +24,7 @@ extension Endpoint {
 }
 
 extension Call {
-    fileprivate func join(_ roomID: String, _ reason: String?) async throws -> Reply {
+    fileprivate func join(_ roomID: RoomID, _ reason: String?) async throws -> Reply {
         let room = try await room(roomID)
         let member = try await ownAccount().member()
         var content = MemberContents(.join, of: member, reason: reason)
@@ -36,7 +36,7 @@ extension Call {
 
     /// For a restricted room: a member who may let others in, if the caller is in one of the rooms
     /// that open it. The evidence rides the command; the room's leader checks the rest.
-    func authoriser(of room: RoomView) async throws -> String? {
+    func authoriser(of room: RoomView) async throws -> UserID? {
         let rules = try room.joinRules()
         guard rules.rule?.isRestricted == true else { return nil }
         switch try room.membership(of: user) {
@@ -53,13 +53,13 @@ extension Call {
         where power.permitsAuthorisingJoins(candidate)
             && candidate.serverName == settings.serverName
         {
-            if try room.membership(of: candidate.raw) == .join { return candidate.raw }
+            if try room.membership(of: candidate) == .join { return candidate }
         }
         // Where the default level will do, any member does.
         let any = try room.firstJoined { user in
             user.serverName == settings.serverName && power.permitsAuthorisingJoins(user)
         }
-        if let any { return any.raw }
+        if let any { return any }
         throw MatrixError(
             .unableToGrantJoin,
             "Cannot join the room because no member on this server has permission to invite users"
@@ -67,7 +67,7 @@ extension Call {
     }
 
     private func isInAny(of rooms: [RoomID]) async throws -> Bool {
-        let known = rooms.prefix(100).map(\.raw)
+        let known = rooms.prefix(100)
         let view = try await gateway.reading.latest(known)
         return try known.contains { try view.room($0)?.membership(of: user) == .join }
     }

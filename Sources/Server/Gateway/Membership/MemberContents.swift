@@ -7,7 +7,7 @@ struct MemberContents: Sendable {
     var membership: Membership
     var profile = Profile()
     var isDirect = false
-    var authoriser: String?
+    var authoriser: UserID?
     var reason: String?
 
     init(_ membership: Membership, reason: String? = nil) {
@@ -26,7 +26,7 @@ struct MemberContents: Sendable {
         writer.object { writer in
             profile.write(into: &writer)
             if isDirect { writer.member("is_direct", true) }
-            writer.optional("join_authorised_via_users_server", authoriser)
+            writer.optional("join_authorised_via_users_server", authoriser?.raw)
             writer.member("membership", membership.word)
             writer.optional("reason", reason)
         }

@@ -2,11 +2,12 @@ import Homeserver
 import Identity
 import MatrixModel
 import MatrixRules
+import Primitives
 
 /// A member event that the caller sends, about themselves or about somebody else.
 struct MembershipChange: Sendable {
-    var roomID: String
-    var target: String
+    var roomID: RoomID
+    var target: UserID
     var content: MemberContents
     /// Whose profile is in the content, when it is not the caller's.
     var subject: Member?
@@ -27,7 +28,7 @@ extension Call {
                     deviceID: session.deviceID,
                     draft: EventIntent(
                         type: "m.room.member",
-                        stateKey: change.target,
+                        stateKey: ByteString(change.target),
                         content: change.content.bytes,
                         subject: change.subject
                     ),
@@ -41,9 +42,10 @@ extension Call {
     }
 
     /// `user_id` and `reason` of a body that is about somebody.
-    func target(_ body: JSONView) throws(MatrixError) -> (user: String, reason: String?) {
-        let text = try body.needText("user_id")
-        guard UserID(text) != nil else { throw .invalidParam("user_id is not a valid user ID") }
-        return (text, try body.text("reason"))
+    func target(_ body: JSONView) throws(MatrixError) -> (user: UserID, reason: String?) {
+        guard let user = UserID(try body.needText("user_id")) else {
+            throw .invalidParam("user_id is not a valid user ID")
+        }
+        return (user, try body.text("reason"))
     }
 }

@@ -1,5 +1,6 @@
 import HTTPService
 import MatrixModel
+import Primitives
 import Reading
 
 /// `GET /_matrix/client/v1/rooms/{roomId}/timestamp_to_event`
@@ -25,7 +26,7 @@ extension Endpoint {
         }
         return Reply(
             try await call.latest(roomID).event(
-                nearest: milliseconds,
+                nearest: WallTime(milliseconds: milliseconds),
                 isForward: isForward,
                 in: roomID,
                 by: call.requester

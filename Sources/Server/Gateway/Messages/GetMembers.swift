@@ -7,7 +7,7 @@ import Reading
 extension Endpoint {
     static let getMembers = Endpoint(.get, "/rooms/{roomId}/members") { call in
         let request = call.request
-        let roomID = call.path("roomId")
+        let roomID: RoomID = call.lookupKey("roomId")
         return Reply(
             try await call.latest(roomID).members(
                 roomID: roomID,

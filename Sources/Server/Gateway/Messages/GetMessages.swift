@@ -1,4 +1,5 @@
 import HTTPService
+import MatrixModel
 import Reading
 
 /// `GET /_matrix/client/v3/rooms/{roomId}/messages`
@@ -6,7 +7,7 @@ import Reading
 extension Endpoint {
     static let getMessages = Endpoint(.get, "/rooms/{roomId}/messages") { call in
         let request = call.request
-        let roomID = call.path("roomId")
+        let roomID: RoomID = call.lookupKey("roomId")
         let from = request.query("from")
         let view = try await call.gateway.reading.view(of: roomID, from: from)
         return Reply(

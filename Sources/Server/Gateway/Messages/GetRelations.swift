@@ -1,4 +1,5 @@
 import HTTPService
+import Primitives
 import Reading
 
 /// `GET /_matrix/client/v1/rooms/{roomId}/relations/{eventId}`
@@ -14,20 +15,23 @@ extension Endpoint {
         .get,
         "/rooms/{roomId}/relations/{eventId}/{relType}",
         prefixes: first
-    ) { try await $0.relations(kind: $0.path("relType")) }
+    ) { try await $0.relations(kind: $0.lookupKey("relType")) }
 
     static let relationsOfType = Endpoint(
         .get,
         "/rooms/{roomId}/relations/{eventId}/{relType}/{eventType}",
         prefixes: first
-    ) { try await $0.relations(kind: $0.path("relType"), type: $0.path("eventType")) }
+    ) { try await $0.relations(kind: $0.lookupKey("relType"), type: $0.lookupKey("eventType")) }
 }
 
 extension Call {
-    fileprivate func relations(kind: String? = nil, type: String? = nil) async throws -> Reply {
+    fileprivate func relations(
+        kind: ByteString? = nil,
+        type: ByteString? = nil
+    ) async throws -> Reply {
         var wanted = RelationsRequest(
-            roomID: path("roomId"),
-            eventID: path("eventId"),
+            roomID: lookupKey("roomId"),
+            eventID: lookupKey("eventId"),
             kind: kind,
             type: type
         )

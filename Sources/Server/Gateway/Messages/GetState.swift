@@ -1,4 +1,6 @@
 import HTTPService
+import MatrixModel
+import Primitives
 import Reading
 
 /// `GET /_matrix/client/v3/rooms/{roomId}/state/{eventType}/{stateKey}`
@@ -8,7 +10,7 @@ extension Endpoint {
         .get,
         "/rooms/{roomId}/state/{eventType}/{stateKey}"
     ) { call in
-        try await call.state(call.path("eventType"), call.path("stateKey"))
+        try await call.state(call.lookupKey("eventType"), call.lookupKey("stateKey"))
     }
 }
 
@@ -18,13 +20,13 @@ extension Endpoint {
         .get,
         "/rooms/{roomId}/state/{eventType}"
     ) { call in
-        try await call.state(call.path("eventType"), "")
+        try await call.state(call.lookupKey("eventType"), "")
     }
 }
 
 extension Call {
-    fileprivate func state(_ type: String, _ stateKey: String) async throws -> Reply {
-        let roomID = path("roomId")
+    fileprivate func state(_ type: ByteString, _ stateKey: ByteString) async throws -> Reply {
+        let roomID: RoomID = lookupKey("roomId")
         return Reply(
             try await latest(roomID).stateEvent(
                 roomID: roomID,

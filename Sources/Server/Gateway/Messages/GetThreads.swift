@@ -1,11 +1,12 @@
 import HTTPService
+import MatrixModel
 import Reading
 
 /// `GET /_matrix/client/v1/rooms/{roomId}/threads`
 /// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1roomsroomidthreads>
 extension Endpoint {
     static let threads = Endpoint(.get, "/rooms/{roomId}/threads", prefixes: first) { call in
-        let roomID = call.path("roomId")
+        let roomID: RoomID = call.lookupKey("roomId")
         return Reply(
             try await call.latest(roomID).threads(
                 roomID: roomID,

@@ -1,11 +1,12 @@
 import HTTPService
+import MatrixModel
 import Reading
 
 /// `GET /_matrix/client/v3/rooms/{roomId}/state`
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3roomsroomidstate>
 extension Endpoint {
     static let getWholeState = Endpoint(.get, "/rooms/{roomId}/state") { call in
-        let roomID = call.path("roomId")
+        let roomID: RoomID = call.lookupKey("roomId")
         return Reply(try await call.latest(roomID).state(roomID: roomID, by: call.requester))
     }
 }

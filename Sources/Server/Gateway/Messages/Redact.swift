@@ -1,6 +1,7 @@
 import HTTPService
 import Homeserver
 import MatrixModel
+import Primitives
 
 /// `PUT /_matrix/client/v3/rooms/{roomId}/redact/{eventId}/{txnId}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3roomsroomidredacteventidtxnid>
@@ -11,8 +12,7 @@ extension Endpoint {
         rate: .message,
         work: .start { call, responder in
             call.send(responder) { () throws(MatrixError) in
-                let target = call.path("eventId")
-                guard EventID(target) != nil else {
+                guard let target = EventID(call.path("eventId")) else {
                     throw .invalidParam("Invalid event ID")
                 }
                 let reason = try call.optionalBody().text("reason")
@@ -27,7 +27,7 @@ extension Endpoint {
                         content: content.finish(),
                         redacts: target
                     ),
-                    "redact/" + target
+                    "redact/" + target.raw
                 )
             }
         }

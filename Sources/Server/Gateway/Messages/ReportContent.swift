@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 
 /// `POST /_matrix/client/v3/rooms/{roomId}/report`
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3roomsroomidreport>
@@ -19,8 +20,7 @@ extension Endpoint {
         "/rooms/{roomId}/report/{eventId}",
         rate: .report
     ) { call in
-        let eventID = call.path("eventId")
-        guard EventID(eventID) != nil else {
+        guard let eventID = EventID(call.path("eventId")) else {
             throw MatrixError.invalidParam("Invalid event ID")
         }
         return try await call.report(try call.roomID(), eventID: eventID)
@@ -31,8 +31,7 @@ extension Endpoint {
 /// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3usersuseridreport>
 extension Endpoint {
     static let reportUser = Endpoint(.post, "/users/{userId}/report", rate: .report) { call in
-        let userID = call.path("userId")
-        guard UserID(userID) != nil else {
+        guard let userID = UserID(call.path("userId")) else {
             throw MatrixError.invalidParam("Invalid user ID")
         }
         return try await call.report(userID)
@@ -44,7 +43,10 @@ private let reasonBytesMax = 1_024
 
 extension Call {
     /// - Parameter id: of a room or a user.
-    fileprivate func report(_ id: String, eventID: String = "") async throws -> Reply {
+    fileprivate func report(
+        _ id: some MatrixIdentifier,
+        eventID: EventID? = nil
+    ) async throws -> Reply {
         let reason = try body().text("reason") ?? ""
         guard reason.utf8.count <= reasonBytesMax else {
             throw MatrixError.invalidParam("reason must not be longer than \(reasonBytesMax) bytes")
@@ -52,7 +54,7 @@ extension Call {
         try await perform(
             .reportContent(
                 ReportContent(
-                    roomID: id,
+                    roomID: ByteString(id),
                     eventID: eventID,
                     userID: user,
                     userKeyID: session.keyID,

@@ -36,13 +36,13 @@ extension Call {
             let type = path("eventType")
             try MatrixError.checkKey(type, "The event type")
             var draft = EventIntent(
-                type: type,
+                type: ByteString(type),
                 content: content.bytes,
                 relation: Relation(of: content.view)
             )
-            if type == "m.room.redaction" {
+            if draft.type == "m.room.redaction" {
                 let target = try content.view.needText("redacts")
-                draft.redacts = try EventID.parse(target, in: "redacts").raw
+                draft.redacts = try EventID.parse(target, in: "redacts")
             }
             return (draft, "send/" + type)
         }
@@ -81,7 +81,11 @@ extension Call {
 
     /// The command ID of a transaction: the same for every retry of the same device on the same
     /// path, and for nobody else.
-    func commandID(_ route: String, _ place: String, _ transactionID: String) -> CommandID {
+    func commandID(
+        _ route: String,
+        _ place: some MatrixIdentifier,
+        _ transactionID: ByteString
+    ) -> CommandID {
         var writer = ByteWriter(reserving: 256)
         writer.string(user)
         writer.string(session.deviceID)
@@ -96,9 +100,9 @@ extension Relation {
     /// What `m.relates_to` says, in the shape that projections index; nil for none or another.
     init?(of content: JSONView) {
         guard let relates = content["m.relates_to"], let kind = relates["rel_type"]?.string,
-            let target = relates["event_id"]?.string, kind.utf8.count <= 255,
-            EventID(target) != nil
+            let text = relates["event_id"]?.string, kind.utf8.count <= 255,
+            let target = EventID(text)
         else { return nil }
-        self.init(kind: kind, eventID: target)
+        self.init(kind: ByteString(kind), eventID: target)
     }
 }

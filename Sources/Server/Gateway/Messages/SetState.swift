@@ -3,6 +3,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import MatrixRules
+import Primitives
 import Reading
 
 /// `PUT /_matrix/client/v3/rooms/{roomId}/state/{eventType}/{stateKey}`
@@ -13,7 +14,10 @@ extension Endpoint {
         "/rooms/{roomId}/state/{eventType}/{stateKey}",
         rate: .message
     ) { call in
-        try await call.setState(call.path("eventType"), call.path("stateKey"))
+        try await call.setState(
+            ByteString(call.path("eventType")),
+            ByteString(call.path("stateKey"))
+        )
     }
 }
 
@@ -24,7 +28,7 @@ extension Endpoint {
         "/rooms/{roomId}/state/{eventType}",
         rate: .message
     ) { call in
-        try await call.setState(call.path("eventType"), "")
+        try await call.setState(ByteString(call.path("eventType")), "")
     }
 }
 
@@ -32,10 +36,10 @@ extension Call {
     /// Has the caller set what the server has made or checked: canonical JSON.
     @discardableResult
     func record(
-        _ type: String,
+        _ type: ByteString,
         _ content: [UInt8],
-        for stateKey: String = "",
-        in roomID: String
+        for stateKey: ByteString = "",
+        in roomID: RoomID
     ) async throws(MatrixError) -> CommandAnswer {
         try await perform(
             .sendEvent(
@@ -51,10 +55,10 @@ extension Call {
         )
     }
 
-    fileprivate func setState(_ type: String, _ stateKey: String) async throws -> Reply {
+    fileprivate func setState(_ type: ByteString, _ stateKey: ByteString) async throws -> Reply {
         let roomID = try roomID()
-        try MatrixError.checkKey(type, "The event type")
-        try MatrixError.checkKey(stateKey, "The state key")
+        try MatrixError.checkKey(type.raw, "The event type")
+        try MatrixError.checkKey(stateKey.raw, "The state key")
         let (view, content) = try await content(in: roomID)
         var draft = EventIntent(
             type: type,
@@ -65,8 +69,13 @@ extension Call {
         var isDirect = false
         switch type {
         case "m.room.member":
-            draft.subject = try await subject(stateKey, view)
-            draft.content = try await authorised(view, content, stateKey, in: roomID)
+            guard let target = UserID(stateKey.raw) else {
+                throw MatrixError.invalidParam(
+                    "The state key of a member event must be a valid user ID"
+                )
+            }
+            draft.subject = try await subject(target, view)
+            draft.content = try await authorised(view, content, target, in: roomID)
             isDirect = try view.flag("is_direct") ?? false
         case "m.room.canonical_alias" where stateKey.isEmpty:
             try await checkAliases(view, of: roomID)
@@ -97,12 +106,7 @@ extension Call {
 
     /// Somebody else's profile in a member event is sealed under their own key. Who has no account
     /// here can be banned, and has no profile that a client may make up.
-    private func subject(_ target: String, _ content: JSONView) async throws -> Member? {
-        guard UserID(target) != nil else {
-            throw MatrixError.invalidParam(
-                "The state key of a member event must be a valid user ID"
-            )
-        }
+    private func subject(_ target: UserID, _ content: JSONView) async throws -> Member? {
         let word = try content.needText("membership")
         guard let membership = Membership(word) else {
             throw MatrixError.badJSON("Unknown membership value")
@@ -146,22 +150,22 @@ extension Call {
     private func authorised(
         _ view: JSONView,
         _ content: [UInt8],
-        _ target: String,
-        in roomID: String
+        _ target: UserID,
+        in roomID: RoomID
     ) async throws -> [UInt8] {
         let key = "join_authorised_via_users_server"
-        var authoriser: String?
+        var authoriser: UserID?
         if target == user, view["membership"]?.isString("join") == true {
             authoriser = try await self.authoriser(of: try await room(roomID))
         }
         guard authoriser != nil || view[key] != nil else { return content }
         var changed = JSONValue(view)
-        changed[key] = authoriser.map { .string($0) }
+        changed[key] = authoriser.map { .string($0.raw) }
         return try changed.canonicalContent()
     }
 
     /// Every alias that a room calls its own must point to it.
-    private func checkAliases(_ content: JSONView, of roomID: String) async throws {
+    private func checkAliases(_ content: JSONView, of roomID: RoomID) async throws {
         var aliases = try content.texts("alt_aliases") ?? []
         if let alias = try content.text("alias"), !alias.isEmpty { aliases.append(alias) }
         guard aliases.count <= 100 else {
@@ -173,7 +177,7 @@ extension Call {
                 throw MatrixError.invalidParam("Invalid room alias")
             }
             guard seen.insert(alias).inserted else { continue }
-            guard try await latest(alias.raw).alias(alias.raw)?.roomID == roomID else {
+            guard try await latest(alias).alias(alias)?.roomID == roomID else {
                 throw MatrixError(.badAlias, "The room alias does not point to this room")
             }
         }

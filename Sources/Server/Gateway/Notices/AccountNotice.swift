@@ -1,4 +1,5 @@
 import Homeserver
+import MatrixModel
 import Primitives
 
 /// What can happen to an account, so that the person hears of it on the devices that they have.
@@ -50,14 +51,13 @@ enum AccountNotice: String, Sendable {
 
 /// A notice on its way to its person.
 struct NoticeLetter: Sendable {
-    let userID: String
+    let userID: UserID
     let notice: AccountNotice
     /// Of a device or whatever else the notice is about.
     let name: String?
     /// Where the request came from that did it.
     let address: String?
-    /// Milliseconds since 1970.
-    let time: UInt64
+    let time: WallTime
     /// Of that request: for who has no app that said theirs.
     let language: PageLanguage
     /// Sent again under the same ID, it is said once.

@@ -1,6 +1,7 @@
 import HTTPService
 import Homeserver
 import MatrixModel
+import Primitives
 import Synchronization
 import Threads
 
@@ -12,7 +13,7 @@ extension Gateway {
     ///   - name: what it happened to: a device, a passkey.
     ///   - address: where the request came from that did it.
     func tell(
-        _ userID: String,
+        _ userID: UserID,
         _ notice: AccountNotice,
         about name: String? = nil,
         from address: String? = nil,
@@ -24,25 +25,25 @@ extension Gateway {
             notice: notice,
             name: name,
             address: address,
-            time: wallMilliseconds(),
+            time: .now,
             language: language,
             id: node.mintCommandID()
         )
-        let subject = "\(notice.rawValue) \(userID)"
+        let subject: ByteString = "\(notice.rawValue) \(userID)"
         proceed(
-            notices.withLock { $0.add(letter, about: subject, now: monotonicMilliseconds()) },
+            notices.withLock { $0.add(letter, about: subject, now: .now) },
             subject
         )
     }
 
-    private func proceed(_ step: NoticeBook<NoticeLetter>.Step, _ subject: String) {
+    private func proceed(_ step: NoticeBook<NoticeLetter>.Step, _ subject: ByteString) {
         switch step {
         case .nothing: break
         case .send: sendNotices()
         case .wait(let pause):
             alarms.schedule(afterMilliseconds: pause) { [weak self] in
                 guard let self else { return }
-                let now = monotonicMilliseconds()
+                let now = MonotonicTime.now
                 proceed(notices.withLock { $0.endBurst(about: subject, now: now) }, subject)
             }
         }
@@ -80,7 +81,7 @@ private let failuresMax = 15
 
 extension Call {
     /// Tells a person what this request did to their account.
-    func tell(_ userID: String, _ notice: AccountNotice, about name: String? = nil) {
+    func tell(_ userID: UserID, _ notice: AccountNotice, about name: String? = nil) {
         gateway.tell(
             userID,
             notice,

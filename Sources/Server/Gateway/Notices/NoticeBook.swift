@@ -1,6 +1,7 @@
+package import Primitives
+
 /// What people are to be told, and what they were told of late. The first notice of a kind goes out at once, and all that
 /// follow within the hour as one at its end: bots log in at every start. Kept in memory only, and all of it has limits.
-/// Time comes in, in milliseconds.
 package struct NoticeBook<Letter: Sendable>: Sendable {
     package struct Entry: Sendable {
         package let letter: Letter
@@ -11,7 +12,7 @@ package struct NoticeBook<Letter: Sendable>: Sendable {
     }
 
     private struct Burst: Sendable {
-        let toldAt: UInt64
+        let toldAt: MonotonicTime
         /// The last that happened since.
         var later: Entry?
     }
@@ -28,7 +29,7 @@ package struct NoticeBook<Letter: Sendable>: Sendable {
     private let subjectsMax: Int
     private let waitingMax: Int
     private let underWayMax: Int
-    private var bursts: [String: Burst] = [:]
+    private var bursts: [ByteString: Burst] = [:]
     private var waiting: ArraySlice<Entry> = []
     private var underWay = 0
 
@@ -49,11 +50,19 @@ package struct NoticeBook<Letter: Sendable>: Sendable {
 
     /// Something happened.
     /// - Parameter subject: the same for what is of one kind, and happened to one person.
-    package mutating func add(_ letter: Letter, about subject: String, now: UInt64) -> Step {
+    package mutating func add(
+        _ letter: Letter,
+        about subject: ByteString,
+        now: MonotonicTime
+    ) -> Step {
         if let burst = bursts[subject], isOpen(burst, at: now) {
             bursts[subject]?.later = Entry(letter: letter, count: 1 + (burst.later?.count ?? 0))
             return burst.later == nil
-                ? .wait(milliseconds: burst.toldAt + interval - now) : .nothing
+                ? .wait(
+                    milliseconds: burst.toldAt.adding(milliseconds: interval).milliseconds(
+                        since: now
+                    )
+                ) : .nothing
         }
         if bursts.count >= subjectsMax { bursts = bursts.filter { isOpen($0.value, at: now) } }
         // Where more people are told something in an hour than are kept, the rest is told of everything.
@@ -62,12 +71,12 @@ package struct NoticeBook<Letter: Sendable>: Sendable {
     }
 
     /// Also when the hour is over, until what happened in it is told.
-    private func isOpen(_ burst: Burst, at now: UInt64) -> Bool {
-        burst.later != nil || now < burst.toldAt + interval
+    private func isOpen(_ burst: Burst, at now: MonotonicTime) -> Bool {
+        burst.later != nil || now < burst.toldAt.adding(milliseconds: interval)
     }
 
     /// The hour is over.
-    package mutating func endBurst(about subject: String, now: UInt64) -> Step {
+    package mutating func endBurst(about subject: ByteString, now: MonotonicTime) -> Step {
         guard let later = bursts[subject]?.later else { return .nothing }
         bursts[subject] = Burst(toldAt: now)
         return send(later)

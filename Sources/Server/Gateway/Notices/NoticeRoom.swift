@@ -39,7 +39,7 @@ extension Gateway {
     }
 
     /// The keys of what the server told somebody.
-    func noticeKeys(of userID: String) async throws -> [UInt64] {
+    func noticeKeys(of userID: UserID) async throws -> [UInt64] {
         let rooms = (0..<noticeRoomsMax).map { noticeRoomID(of: userID, $0) }
         let view = try await reading.latest(rooms)
         return try rooms.compactMap { try view.room($0)?.keyID }
@@ -48,7 +48,7 @@ extension Gateway {
     /// The account that speaks for the server, made when there is first something to say.
     private func speaker(named name: String) async throws -> Member {
         let server = ServerName(trusted: settings.serverName)
-        let userID = UserID.speaker(of: server).raw
+        let userID = UserID.speaker(of: server)
         var account = try await account(userID)
         if account == nil {
             // No hash: no password is right.
@@ -75,15 +75,16 @@ extension Gateway {
     // MARK: The room
 
     /// Known to nobody else: whoever could guess it would learn whether the person was warned.
-    private func noticeRoomID(of userID: String, _ number: Int) -> String {
+    private func noticeRoomID(of userID: UserID, _ number: Int) -> RoomID {
         let key = node.tokenKey.expanded(for: .serverNoticeRoomID)
         let mac = Cipher.hmacSHA256(key: key, Array("\(number) \(userID)".utf8))
-        return "!\(Base64.encode(mac.prefix(18), urlSafe: true)):\(settings.serverName)"
+        let localpart = Base64.encode(mac.prefix(18), urlSafe: true)
+        return RoomID(trusted: "!\(localpart):\(settings.serverName)")
     }
 
     /// Makes the room if it is not there, and brings the person in if they are not.
     private func open(
-        _ roomID: String,
+        _ roomID: RoomID,
         for person: AccountView,
         by speaker: Member,
         _ words: NoticeWords
@@ -112,7 +113,7 @@ extension Gateway {
         content.authoriser = speaker.userID
         let draft = EventIntent(
             type: "m.room.member",
-            stateKey: person.userID,
+            stateKey: ByteString(person.userID),
             content: content.bytes
         )
         let join = SendEvent(
@@ -125,7 +126,7 @@ extension Gateway {
         _ = try await perform(.sendEvent(join), in: node.map.partition(of: roomID))
     }
 
-    private func noticeRoom(_ roomID: String) async throws(MatrixError) -> RoomView? {
+    private func noticeRoom(_ roomID: RoomID) async throws(MatrixError) -> RoomView? {
         do {
             return try await reading.latest([roomID]).room(roomID)
         } catch {
@@ -141,7 +142,7 @@ extension Gateway {
     ) throws(MatrixError) -> [EventIntent] {
         let wish: JSONValue = [
             "preset": "private_chat",
-            "name": .string(words.room.filled(with: settings.serverName)),
+            "name": .string(words.roomName.filled(with: settings.serverName)),
             "topic": .string(words.topic),
             "creation_content": ["m.federate": false],
             "initial_state": [
@@ -171,7 +172,7 @@ extension Gateway {
     }
 
     /// The tag says that the room is the server's. People may have tags of their own on it.
-    private func tag(_ roomID: String, of person: AccountView) async throws(MatrixError) {
+    private func tag(_ roomID: RoomID, of person: AccountView) async throws(MatrixError) {
         let name = "m.server_notice"
         let stored = try person.storedAccountData("m.tag", in: roomID)
         let content = stored.value.flatMap { try? JSONValue(parsing: $0) }
@@ -191,7 +192,7 @@ extension Gateway {
     private func say(
         _ text: String,
         as id: CommandID,
-        in roomID: String,
+        in roomID: RoomID,
         by speaker: Member,
         to person: AccountView
     ) async throws(MatrixError) {
@@ -199,7 +200,7 @@ extension Gateway {
         // mentioned hears of it also where they want to hear of little.
         let content: JSONValue = [
             "body": .string(text),
-            "m.mentions": ["user_ids": [.string(person.userID)]],
+            "m.mentions": ["user_ids": [.string(person.userID.raw)]],
             "msgtype": "m.text",
         ]
         let message = SendEvent(
@@ -225,7 +226,7 @@ private let noticeRoomVersion = RoomVersion.v11
 
 extension ReadView {
     /// What the person's apps speak: those that are to be woken say so, the latest last.
-    fileprivate func language(of userID: String) throws(MatrixError) -> PageLanguage? {
+    fileprivate func language(of userID: UserID) throws(MatrixError) -> PageLanguage? {
         try pushers(of: userID).reversed().lazy
             .compactMap { try? JSONValue(parsing: $0.content)["lang"]?.string }
             .compactMap { PageLanguage(tag: $0) }.first

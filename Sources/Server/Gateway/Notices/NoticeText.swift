@@ -1,4 +1,5 @@
 import HTTPService
+import Primitives
 
 /// What a notice says: what happened, when and from where, and what to do if it was not them.
 struct NoticeText: Sendable {
@@ -15,7 +16,7 @@ struct NoticeText: Sendable {
         var lines = [first + words.stop]
         if count > 1 { lines.append(words.count.filled(with: String(count))) }
         lines.append(
-            words.time.filled(with: HTTPDate.plainText(Int64(letter.time / 1_000)))
+            words.time.filled(with: HTTPDate.plainText(Int64(letter.time.milliseconds / 1_000)))
         )
         if let address = letter.address { lines.append(words.address.filled(with: address)) }
         let advice =

@@ -2,7 +2,7 @@
 struct NoticeWords: Sendable {
     /// Who speaks, as the room shows them.
     let speaker: String
-    let room: String
+    let roomName: String
     let topic: String
     /// Behind the sentence that says what happened, without its full stop.
     let named: String
@@ -26,7 +26,7 @@ struct NoticeWords: Sendable {
 
     private static let english = NoticeWords(
         speaker: "Server notices",
-        room: "Server notices (%)",
+        roomName: "Server notices (%)",
         topic: "Security alerts for your account. Other users cannot join this room.",
         named: ": “%”",
         stop: ".",
@@ -69,7 +69,7 @@ struct NoticeWords: Sendable {
 
     private static let german = NoticeWords(
         speaker: "Serverhinweise",
-        room: "Serverhinweise (%)",
+        roomName: "Serverhinweise (%)",
         topic:
             "Sicherheitshinweise zu Ihrem Konto. Andere Benutzer können diesem Raum nicht beitreten.",
         named: ": „%“",
@@ -115,7 +115,7 @@ struct NoticeWords: Sendable {
 
     private static let chinese = NoticeWords(
         speaker: "服务器通知",
-        room: "服务器通知（%）",
+        roomName: "服务器通知（%）",
         topic: "有关您账户的安全提醒。其他用户无法加入此房间。",
         named: "：“%”",
         stop: "。",

@@ -2,6 +2,7 @@ import Encryption
 import HTTPService
 import Identity
 import MatrixModel
+import Primitives
 
 /// What the pages leave in a browser: a secret, so that their forms come from there and nowhere else, and who has
 /// logged in there.
@@ -73,7 +74,7 @@ extension Call {
         let start = min(person.provenAt, time)
         let sealed = person.sealed(
             in: browser,
-            until: start + BrowserSession.personLifetime,
+            until: start.adding(milliseconds: BrowserSession.personLifetime),
             by: gateway.oauth.people,
             nonce: gateway.node.random(Cipher.nonceCount)
         )

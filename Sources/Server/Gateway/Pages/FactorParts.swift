@@ -1,11 +1,12 @@
 import CQRCode
 import Identity
+import MatrixModel
 
 /// What an authenticator app is told: as a picture, and as letters for who cannot take one.
 struct AuthenticatorPicture: Sendable {
     let html: HTML
 
-    init(_ secret: [UInt8], _ server: String, _ userID: String, _ words: FactorWords) {
+    init(_ secret: [UInt8], _ server: String, _ userID: UserID, _ words: FactorWords) {
         let address = AuthenticatorCode.address(secret, server: server, userID: userID)
         html = """
             <p>\(words.scan)</p>

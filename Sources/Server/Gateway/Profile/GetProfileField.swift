@@ -33,8 +33,9 @@ extension JSONWriter {
 extension Call {
     /// The profile of the user in the path: 404 where there is none.
     func profile() async throws -> Profile {
-        let user = path("userId")
-        guard UserID(user) != nil else { throw MatrixError.invalidParam("Invalid user ID") }
+        guard let user = UserID(path("userId")) else {
+            throw MatrixError.invalidParam("Invalid user ID")
+        }
         guard let account = try await gateway.account(user) else {
             throw MatrixError.notFound("User not found on this server")
         }

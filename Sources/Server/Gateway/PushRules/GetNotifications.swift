@@ -1,4 +1,5 @@
 import HTTPService
+import Primitives
 import Reading
 
 /// `GET /_matrix/client/v3/notifications`
@@ -8,7 +9,9 @@ extension Endpoint {
         // Of the account, then of the rooms that it names.
         let rooms = try await call.ownAccount().roomsJoined()
         return Reply(
-            try await call.gateway.reading.latest(rooms + [call.user]).notifications(
+            try await call.gateway.reading.latest(
+                rooms.map { ByteString($0) } + [ByteString(call.user)]
+            ).notifications(
                 from: call.request.query("from"),
                 limit: call.request.query("limit"),
                 only: call.request.query("only"),

@@ -2,6 +2,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import MatrixRules
+import Primitives
 import Reading
 
 /// All rules of a user as they are stored: each sync compiles them, and each event meets them.
@@ -15,9 +16,9 @@ extension Call {
     private func storedPushRules() async throws -> Stored<PushRules> {
         let stored = try await ownAccount().storedAccountData("m.push_rules")
         let rules = stored.value.map {
-            PushRules(user: userID, stored: try? JSONDocument(parsing: $0).root)
+            PushRules(user: user, stored: try? JSONDocument(parsing: $0).root)
         }
-        return Stored(value: rules ?? PushRules(defaultsFor: userID), index: stored.index)
+        return Stored(value: rules ?? PushRules(defaultsFor: user), index: stored.index)
     }
 
     /// Two clients may change different rules at once: neither change is lost.
@@ -43,7 +44,7 @@ extension Call {
                 .setAccountData(
                     SetAccountData(
                         userID: user,
-                        roomID: "",
+                        roomID: nil,
                         type: "m.push_rules",
                         content: stored,
                         replacing: before.index

@@ -3,6 +3,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// `GET /_matrix/client/v3/pushers`
@@ -32,7 +33,7 @@ extension Endpoint {
             )
         }
         guard let kind = body["kind"] else { throw MatrixError.missingParam("kind") }
-        let id = PusherID(app: app, pushKey: pushKey)
+        let id = PusherID(app: ByteString(app), pushKey: ByteString(pushKey))
         guard !kind.isNull else {
             try await call.set(id, [], of: call.user)
             return .empty
@@ -49,7 +50,7 @@ extension Endpoint {
 }
 
 extension Call {
-    fileprivate func set(_ id: PusherID, _ content: [UInt8], of owner: String) async throws {
+    fileprivate func set(_ id: PusherID, _ content: [UInt8], of owner: UserID) async throws {
         try await perform(
             .setPusher(
                 SetPusher(userID: owner, deviceID: session.deviceID, id: id, content: content)

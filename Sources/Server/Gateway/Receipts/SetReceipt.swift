@@ -3,6 +3,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import MatrixRules
+import Primitives
 import Reading
 import Threads
 
@@ -14,20 +15,19 @@ extension Endpoint {
         "/rooms/{roomId}/receipt/{receiptType}/{eventId}"
     ) { call in
         let roomID = try call.roomID()
-        let eventID = call.path("eventId")
         let thread = try call.optionalBody().thread()
-        let type = call.path("receiptType")
+        let type = ByteString(call.path("receiptType"))
         switch type {
         case "m.read", "m.read.private":
             try await call.setReceipts(
-                [ReceiptWish(type: type, eventID: eventID, thread: thread)],
+                [ReceiptWish(type: type, eventID: call.lookupKey("eventId"), thread: thread)],
                 in: roomID
             )
         case "m.fully_read":
             guard thread.isEmpty else {
                 throw MatrixError.invalidParam("thread_id is not allowed with m.fully_read")
             }
-            try await call.setFullyRead(eventID, in: roomID)
+            try await call.setFullyRead(call.path("eventId"), in: roomID)
         default: throw MatrixError.invalidParam("Unknown receipt type")
         }
         return .empty
@@ -36,28 +36,28 @@ extension Endpoint {
 
 /// A receipt that a client asks for.
 struct ReceiptWish: Sendable {
-    var type: String
-    var eventID: String
+    var type: ByteString
+    var eventID: EventID
     /// Empty for an unthreaded one.
-    var thread: String
+    var thread: ByteString
 }
 
 extension JSONView {
     /// `thread_id`: "main", the event a thread begins with, or nothing.
-    fileprivate func thread() throws(MatrixError) -> String {
+    fileprivate func thread() throws(MatrixError) -> ByteString {
         guard let thread = field("thread_id") else { return "" }
         guard let text = thread.string, !text.isEmpty,
             text == "main" || EventID(text) != nil
         else { throw .invalidParam("thread_id must be main or an event ID") }
-        return text
+        return ByteString(text)
     }
 }
 
 extension Call {
-    func setReceipts(_ wishes: [ReceiptWish], in roomID: String) async throws {
+    func setReceipts(_ wishes: [ReceiptWish], in roomID: RoomID) async throws {
         guard !wishes.isEmpty else { return }
         let view = try await latest(roomID)
-        let now = wallMilliseconds()
+        let now = WallTime.now
         let receipts = try wishes.map { wish in
             Receipt(
                 userID: user,
@@ -82,11 +82,11 @@ extension Call {
 
     /// The fully read marker is the caller's own room account data. It goes forward only: a slower device
     /// takes nothing back.
-    func setFullyRead(_ eventID: String, in roomID: String) async throws {
-        guard EventID(eventID) != nil else {
+    func setFullyRead(_ text: String, in roomID: RoomID) async throws {
+        guard let eventID = EventID(text) else {
             throw MatrixError.invalidParam("Invalid event ID")
         }
-        let content: JSONValue = ["event_id": .string(eventID)]
+        let content: JSONValue = ["event_id": .string(eventID.raw)]
         try await gateway.replacing {
             // Of both as of now: the marker may be at an event that came a moment ago.
             let view = try await latest(roomID, user)

@@ -1,5 +1,6 @@
 import HTTPService
 import MatrixModel
+import Primitives
 import Reading
 import Threads
 
@@ -20,7 +21,7 @@ extension Endpoint {
         let timeout = try body.integer("timeout") ?? 30_000
         guard timeout >= 0 else { throw MatrixError.invalidParam("timeout must not be negative") }
         let longest = call.settings.limits.typingMilliseconds
-        let until = wallMilliseconds() + min(UInt64(timeout), longest)
+        let until = WallTime.now.adding(milliseconds: min(UInt64(timeout), longest))
         try call.gateway.reading.setTyping(user, in: roomID, until: isTyping ? until : nil)
         return .empty
     }

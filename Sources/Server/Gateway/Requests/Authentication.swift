@@ -21,8 +21,7 @@ struct TokenMAC: Sendable {
     struct Lease: Sendable {
         /// Which renewal gave it out.
         let renewal: UInt64
-        /// Milliseconds since 1970.
-        let endsAt: UInt64
+        let endsAt: WallTime
     }
 }
 

@@ -20,8 +20,7 @@ struct Call: Sendable {
     }
 
     var settings: GatewaySettings { gateway.settings }
-    /// Milliseconds since 1970.
-    var time: UInt64 { gateway.time }
+    var time: WallTime { gateway.time }
 
     /// Of endpoints that ask for a user.
     var session: Session {
@@ -31,8 +30,7 @@ struct Call: Sendable {
         return authenticated.session
     }
 
-    var user: String { session.userID }
-    var userID: UserID { UserID(trusted: session.userID) }
+    var user: UserID { session.userID }
 
     // MARK: Path
 
@@ -44,26 +42,30 @@ struct Call: Sendable {
         return value
     }
 
-    func roomID() throws(MatrixError) -> String {
-        let text = path("roomId")
-        guard RoomID(text) != nil else { throw .invalidParam("Invalid room ID") }
-        return text
+    /// Returns a path parameter as a lookup key, without validating it.
+    ///
+    /// A malformed ID matches nothing, so it gets the same response as an unknown ID.
+    func lookupKey<Key: ByteStringRepresentable>(_ name: String) -> Key { Key(trusted: path(name)) }
+
+    func roomID() throws(MatrixError) -> RoomID {
+        guard let roomID = RoomID(path("roomId")) else { throw .invalidParam("Invalid room ID") }
+        return roomID
     }
 
-    func deviceID() throws(MatrixError) -> String {
-        try DeviceID.parse(path("deviceId"), in: "The request path").raw
+    func deviceID() throws(MatrixError) -> DeviceID {
+        try DeviceID.parse(path("deviceId"), in: "The request path")
     }
 
     /// The user in the path, who must be the caller.
-    func ownUser() throws(MatrixError) -> String {
-        guard path("userId") == user else {
+    func ownUser() throws(MatrixError) -> UserID {
+        guard UserID(path("userId")) == user else {
             throw .forbidden("You cannot access or change another user's data")
         }
         return user
     }
 
-    func transactionID() throws(MatrixError) -> String {
-        let text = path("txnId")
+    func transactionID() throws(MatrixError) -> ByteString {
+        let text = ByteString(path("txnId"))
         guard (1...255).contains(text.utf8.count) else {
             throw .invalidParam("A transaction ID must be 1 to 255 bytes long")
         }
@@ -112,7 +114,7 @@ struct Call: Sendable {
 
     /// The same for an event of this room, which may be of a version that lets any number stand. Its
     /// rows are asked only where that matters.
-    func content(in roomID: String) async throws -> Content {
+    func content(in roomID: RoomID) async throws -> Content {
         do throws(MatrixError) {
             return try content()
         } catch {
@@ -124,7 +126,9 @@ struct Call: Sendable {
         }
     }
 
-    func partition(of id: String) -> PartitionID { gateway.node.map.partition(of: id) }
+    func partition(of id: some ByteStringRepresentable) -> PartitionID {
+        gateway.node.map.partition(of: id)
+    }
 }
 
 extension JSONView {

@@ -92,7 +92,7 @@ extension Gateway {
         _ done: @escaping Answered
     ) {
         var retry = retry
-        switch retry.step(after: outcome, now: monotonicNanoseconds()) {
+        switch retry.step(after: outcome, now: .now) {
         case .answer(let answer): done(.success(answer))
         case .reject(let error): done(.failure(error.asRejection))
         case .giveUp(let why):
@@ -135,7 +135,7 @@ extension Call {
     /// A change of factors writes all of them anew, however many somebody has heaped up.
     private func bytesRecorded(
         by action: Command.Action,
-        of user: String
+        of user: UserID
     ) async throws(MatrixError) -> Int {
         guard case .changeFactors = action else { return action.bytesRecorded }
         do throws(any Error) {
@@ -205,7 +205,7 @@ extension Call {
 
 /// That an account is somebody's, as long as it has this password.
 protocol Proof {
-    var userID: String { get }
+    var userID: UserID { get }
     var passwordVersion: UInt64 { get }
 }
 
@@ -230,13 +230,13 @@ private let editsMax = 50
 extension Command.Action {
     /// Whose bytes they are. What lets people in and puts others out has a count of its own: however much a thief
     /// writes, the owner can log in, log them out and change the password.
-    fileprivate func principal(of user: String) -> String {
+    fileprivate func principal(of user: UserID) -> ByteString {
         switch self {
         case .changeFactors(let change) where change.device != nil: "app passwords of \(user)"
         case .addDevice, .changePassword, .revokeCredentials, .changeFactors, .removeDevices,
             .deactivateAccount:
             "access of \(user)"
-        default: user
+        default: ByteString(user)
         }
     }
 

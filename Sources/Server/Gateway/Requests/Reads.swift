@@ -1,13 +1,14 @@
 import HTTPService
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// Reads of an endpoint: each waits until this node knows what was answered before.
 extension Call {
     /// The rows as of now or later, in the partitions of these rooms, users and aliases.
-    func latest(_ ids: String...) async throws -> ReadView {
-        try await gateway.reading.latest(ids)
+    func latest(_ ids: any ByteStringRepresentable...) async throws -> ReadView {
+        try await gateway.reading.latest(ids.map { ByteString($0) })
     }
 
     /// The caller as the reading side wants them named.
@@ -22,7 +23,7 @@ extension Call {
     }
 
     /// A local account that takes part: 404 where there is none.
-    func account(_ user: String) async throws -> AccountView {
+    func account(_ user: UserID) async throws -> AccountView {
         guard let account = try await gateway.account(user), !account.isDeactivated,
             !account.isSpeaker
         else {
@@ -32,7 +33,7 @@ extension Call {
     }
 
     /// A room: 404 where there is none.
-    func room(_ roomID: String) async throws -> RoomView {
+    func room(_ roomID: RoomID) async throws -> RoomView {
         guard let room = try await latest(roomID).room(roomID) else {
             throw MatrixError.notFound("Room not found")
         }
@@ -40,26 +41,26 @@ extension Call {
     }
 
     /// The room an alias points to, or the room of this ID.
-    func resolve(_ text: String) async throws -> String {
+    func resolve(_ text: String) async throws -> RoomID {
         if text.hasPrefix("#") {
             guard let alias = RoomAlias(text) else {
                 throw MatrixError.invalidParam("Invalid room alias")
             }
-            guard let roomID = try await latest(alias.raw).alias(alias.raw)?.roomID else {
+            guard let roomID = try await latest(alias).alias(alias)?.roomID else {
                 throw MatrixError.notFound("Room alias not found")
             }
             return roomID
         }
-        guard RoomID(text) != nil else {
+        guard let roomID = RoomID(text) else {
             throw MatrixError.invalidParam("Invalid room ID or room alias")
         }
-        return text
+        return roomID
     }
 }
 
 extension Gateway {
     /// Nil where there is no such account.
-    func account(_ user: String) async throws -> AccountView? {
+    func account(_ user: UserID) async throws -> AccountView? {
         try await reading.latest([user]).account(user)
     }
 }

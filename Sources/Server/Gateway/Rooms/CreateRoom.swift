@@ -46,7 +46,7 @@ extension Call {
                 .reserveAlias(
                     ReserveAlias(
                         alias: alias,
-                        roomID: minted ?? "!" + gateway.node.mintCommandID().description,
+                        roomID: minted ?? RoomID(trusted: "!\(gateway.node.mintCommandID())"),
                         creator: user,
                         confirm: false
                     )
@@ -84,10 +84,10 @@ extension Call {
         }
     }
 
-    private func mintRoomID(_ random: [UInt8], _ server: String) -> String {
+    private func mintRoomID(_ random: [UInt8], _ server: String) -> RoomID {
         let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
         let local = random.map { letters[Int($0) % letters.count] }
-        return "!\(String(decoding: local, as: UTF8.self)):\(server)"
+        return RoomID(trusted: "!\(String(decoding: local, as: UTF8.self)):\(server)")
     }
 }
 
@@ -95,7 +95,7 @@ extension Call {
     /// Counts a room, and who is invited to it, against what one user may do in a day.
     fileprivate func countRoom(inviting count: Int) throws(MatrixError) {
         try countInvitations(count)
-        let now = monotonicMilliseconds()
+        let now = MonotonicTime.now
         guard gateway.limiter.take(.roomsPerDay, user, now: now) == nil else {
             throw .dailyLimit("rooms created")
         }
@@ -103,7 +103,7 @@ extension Call {
 
     func countInvitations(_ count: Int) throws(MatrixError) {
         guard count > 0 else { return }
-        let now = monotonicMilliseconds()
+        let now = MonotonicTime.now
         let cost = Double(count)
         guard gateway.limiter.take(.invitesPerDay, user, cost: cost, now: now) == nil else {
             throw .dailyLimit("invitations sent")

@@ -1,5 +1,6 @@
 import MatrixModel
 import MatrixRules
+import Primitives
 
 /// Which new rooms are encrypted whatever the client asks for. Clients are told, so that they offer nothing else.
 package enum NewRoomEncryption: String, Sendable, CaseIterable {
@@ -30,7 +31,7 @@ extension NewRoomRequest {
     /// Encrypts the room where the server's settings say so and the client did not. What has a type is no place
     /// where people talk, as a space.
     mutating func encrypt(by policy: NewRoomEncryption) {
-        let type = "m.room.encryption"
+        let type: ByteString = "m.room.encryption"
         guard policy.includes(preset) || isDirect && policy != .off,
             !creationContent.contains(where: { $0.key == "type" }),
             !initialState.contains(where: { $0.type == type && $0.stateKey.isEmpty })

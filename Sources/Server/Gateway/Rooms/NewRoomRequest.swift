@@ -1,5 +1,6 @@
 import MatrixModel
 import MatrixRules
+import Primitives
 
 /// The body of `createRoom`, parsed and within limits.
 struct NewRoomRequest: Sendable {
@@ -7,10 +8,10 @@ struct NewRoomRequest: Sendable {
     var preset: RoomPreset
     var isPublished: Bool
     var isDirect: Bool
-    var alias: String?
+    var alias: RoomAlias?
     var name: String?
     var topic: String?
-    var invitees: [String]
+    var invitees: [UserID]
     var initialState: [InitialState]
     /// Without the keys that the server decides.
     var creationContent: [JSONValue.Member]
@@ -21,8 +22,8 @@ struct NewRoomRequest: Sendable {
     var powerLevelOverride: JSONView?
 
     struct InitialState: Sendable {
-        var type: String
-        var stateKey: String
+        var type: ByteString
+        var stateKey: ByteString
         /// Canonical JSON.
         var content: [UInt8]
     }
@@ -103,15 +104,15 @@ struct NewRoomRequest: Sendable {
     private static func alias(
         _ localpart: String?,
         on server: String
-    ) throws(MatrixError) -> String? {
+    ) throws(MatrixError) -> RoomAlias? {
         guard let localpart else { return nil }
         guard let alias = RoomAlias(localpart: localpart, on: ServerName(trusted: server)) else {
             throw .invalidParam("room_alias_name does not form a valid room alias")
         }
-        return alias.raw
+        return alias
     }
 
-    private static func invitees(_ body: JSONView, max: Int) throws(MatrixError) -> [String] {
+    private static func invitees(_ body: JSONView, max: Int) throws(MatrixError) -> [UserID] {
         if let others = try body.list("invite_3pid"), !others.isEmpty {
             throw .invalidParam(
                 "This server does not support third-party invites. Invite users by user ID."
@@ -119,7 +120,7 @@ struct NewRoomRequest: Sendable {
         }
         var seen: Set<UserID> = []
         let names = try users(try body.texts("invite") ?? [])
-            .filter { seen.insert($0).inserted }.map(\.raw)
+            .filter { seen.insert($0).inserted }
         guard names.count <= max else {
             throw .invalidParam("invite may contain at most \(max) users")
         }
@@ -138,7 +139,7 @@ struct NewRoomRequest: Sendable {
     private static func initialState(
         _ body: JSONView,
         max: Int,
-        alias: String?,
+        alias: RoomAlias?,
         in version: RoomVersion
     ) throws(MatrixError) -> [InitialState] {
         let list = try body.list("initial_state") ?? []
@@ -150,10 +151,10 @@ struct NewRoomRequest: Sendable {
             guard entry.isObject else {
                 throw .badJSON("initial_state must contain only JSON objects")
             }
-            let type = try entry.needText("type")
-            let stateKey = try entry.text("state_key") ?? ""
-            try MatrixError.checkKey(type, "type")
-            try MatrixError.checkKey(stateKey, "state_key")
+            let type = ByteString(try entry.needText("type"))
+            let stateKey = ByteString(try entry.text("state_key") ?? "")
+            try MatrixError.checkKey(type.raw, "type")
+            try MatrixError.checkKey(stateKey.raw, "state_key")
             let content = try entry.needObject("content")
             switch type {
             case "m.room.create", "m.room.member", "m.room.redaction":
@@ -187,11 +188,11 @@ struct NewRoomRequest: Sendable {
     /// No alias can point to a room that is not there yet, but the one that is made with it.
     private static func checkAliases(
         _ content: JSONView,
-        _ known: String?
+        _ known: RoomAlias?
     ) throws(MatrixError) {
         var aliases = try content.texts("alt_aliases") ?? []
         if let alias = try content.text("alias"), !alias.isEmpty { aliases.append(alias) }
-        guard aliases.allSatisfy({ known?.sameBytes(as: $0) == true }) else {
+        guard aliases.allSatisfy({ known != nil && RoomAlias($0) == known }) else {
             throw MatrixError(.badAlias, "The room alias does not point to this room")
         }
     }

@@ -1,6 +1,7 @@
 import Homeserver
 import MatrixModel
 import MatrixRules
+import Primitives
 
 /// The events of a new room, in the order the specification gives: create, the creator's join,
 /// power levels, alias, the preset's, the initial state, name, topic, invitations.
@@ -20,7 +21,7 @@ struct RoomDraft: Sendable {
             EventIntent(type: "m.room.create", stateKey: "", content: try createContent()),
             EventIntent(
                 type: "m.room.member",
-                stateKey: creator.userID,
+                stateKey: ByteString(creator.userID),
                 content: MemberContents(.join, of: creator).bytes
             ),
             EventIntent(
@@ -30,7 +31,7 @@ struct RoomDraft: Sendable {
             ),
         ]
         if let alias = request.alias {
-            events.append(state("m.room.canonical_alias", ["alias": .string(alias)]))
+            events.append(state("m.room.canonical_alias", ["alias": .string(alias.raw)]))
         }
         events += presetEvents()
         events += request.initialState.map {
@@ -47,7 +48,7 @@ struct RoomDraft: Sendable {
             content.isDirect = request.isDirect
             return EventIntent(
                 type: "m.room.member",
-                stateKey: invitee.userID,
+                stateKey: ByteString(invitee.userID),
                 content: content.bytes,
                 subject: invitee
             )
@@ -58,14 +59,14 @@ struct RoomDraft: Sendable {
     private func createContent() throws(MatrixError) -> [UInt8] {
         var members = request.creationContent
         if request.version.createNamesCreator {
-            members.append(.init("creator", .string(creator.userID)))
+            members.append(.init("creator", .string(creator.userID.raw)))
         }
         members.append(.init("room_version", .string(request.version.identifier)))
         let creators = request.preset.additionalCreators(
             version: request.version,
-            creator: UserID(trusted: creator.userID),
+            creator: creator.userID,
             requested: request.additionalCreators,
-            invitees: invitees.map { UserID(trusted: $0.userID) }
+            invitees: invitees.map(\.userID)
         )
         if !creators.isEmpty {
             members.append(.init("additional_creators", .array(creators.map { .string($0.raw) })))
@@ -94,8 +95,8 @@ struct RoomDraft: Sendable {
         guard let given = request.powerLevels else {
             return request.preset.powerLevelsContent(
                 version: request.version,
-                creator: UserID(trusted: creator.userID),
-                invitees: invitees.map { UserID(trusted: $0.userID) },
+                creator: creator.userID,
+                invitees: invitees.map(\.userID),
                 override: request.powerLevelOverride
             )
         }
@@ -124,7 +125,7 @@ struct RoomDraft: Sendable {
         .map { EventIntent(type: $0.0, stateKey: "", content: $0.1) }
     }
 
-    private func state(_ type: String, _ content: JSONValue) -> EventIntent {
+    private func state(_ type: ByteString, _ content: JSONValue) -> EventIntent {
         EventIntent(type: type, stateKey: "", content: content.serialized())
     }
 }

@@ -1,12 +1,13 @@
 import MatrixModel
 import MatrixRules
+import Primitives
 import Reading
 
 /// What a room is to be that takes another one's place.
 struct Succession: Sendable {
-    static let tombstone = "m.room.tombstone"
+    static let tombstone: ByteString = "m.room.tombstone"
     /// State that moves, and what says where it moved.
-    static let types: Set<String> = [
+    static let types: Set<ByteString> = [
         tombstone, "m.room.avatar", "m.room.canonical_alias", "m.room.encryption",
         "m.room.guest_access", "m.room.history_visibility", "m.room.join_rules", "m.room.name",
         "m.room.power_levels", "m.room.server_acl", "m.room.topic", "m.space.child",
@@ -17,17 +18,17 @@ struct Succession: Sendable {
     let version: RoomVersion
     let creation: [JSONValue.Member]
     let states: [NewRoomRequest.InitialState]
-    let banned: [String]
+    let banned: [UserID]
     /// Nil where the old room had none. Whoever makes the room may need more power for that than they
     /// have later.
     let levels: (first: JSONValue, lasting: JSONValue)?
 
-    init(of roomID: String, _ legacy: RoomLegacy, to version: RoomVersion, by user: UserID) {
+    init(of roomID: RoomID, _ legacy: RoomLegacy, to version: RoomVersion, by user: UserID) {
         self.version = version
         banned = legacy.banned
         let decided = ["creator", "room_version", "additional_creators", "predecessor"]
         var creation = legacy.creation.members.filter { !decided.contains($0.key) }
-        creation.append(.init("predecessor", ["room_id": .string(roomID)]))
+        creation.append(.init("predecessor", ["room_id": .string(roomID.raw)]))
         self.creation = creation
         // These follow once the aliases have moved, or have a place of their own.
         let apart = [Self.tombstone, "m.room.canonical_alias", "m.room.power_levels"]

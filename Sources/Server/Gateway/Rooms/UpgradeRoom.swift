@@ -3,6 +3,7 @@ import Homeserver
 import Identity
 import MatrixModel
 import MatrixRules
+import Primitives
 import Reading
 
 /// `POST /_matrix/client/v3/rooms/{roomId}/upgrade`
@@ -26,21 +27,21 @@ extension Endpoint {
         }
         let creators = try NewRoomRequest.additionalCreators(in: body)
         let power = try await call.room(roomID).power()
-        guard power?.permits(call.userID, sending: Succession.tombstone, isState: true) == true
+        guard power?.permits(call.user, sending: Succession.tombstone.raw, isState: true) == true
         else { throw MatrixError.forbidden("You do not have permission to upgrade this room") }
         let legacy = try await call.latest(roomID)
             .legacy(of: roomID, types: Succession.types, by: call.requester)
-        let heir: String
+        let heir: RoomID
         if let known = try await call.heir(of: roomID, legacy, version) {
             heir = known
         } else {
-            let succession = Succession(of: roomID, legacy, to: version, by: call.userID)
+            let succession = Succession(of: roomID, legacy, to: version, by: call.user)
             heir = try await call.makeHeir(succession, creators)
             try await call.record(
                 Succession.tombstone,
                 JSONValue.object([
                     .init("body", "This room has been replaced"),
-                    .init("replacement_room", .string(heir)),
+                    .init("replacement_room", .string(heir.raw)),
                 ]).canonicalContent(),
                 in: roomID
             )
@@ -53,20 +54,21 @@ extension Endpoint {
 extension Call {
     /// The room that the caller has put in this one's place before.
     fileprivate func heir(
-        of roomID: String,
+        of roomID: RoomID,
         _ legacy: RoomLegacy,
         _ version: RoomVersion
-    ) async throws -> String? {
-        guard let heir = legacy.state(Succession.tombstone)?["replacement_room"]?.string,
-            RoomID(heir) != nil,
+    ) async throws -> RoomID? {
+        guard let text = legacy.state(Succession.tombstone)?["replacement_room"]?.string,
+            let heir = RoomID(text),
             let room = try await latest(heir).room(heir), room.version == version,
-            try room.membership(of: user) == .join, try room.power()?.create.creator == userID
+            try room.membership(of: user) == .join, try room.power()?.create.creator == user
         else { return nil }
         let creation = try await latest(heir).legacy(of: heir, types: [], by: requester).creation
-        return creation["predecessor"]?["room_id"]?.string == roomID ? heir : nil
+        return creation["predecessor"]?["room_id"]?.string.flatMap { RoomID($0) } == roomID
+            ? heir : nil
     }
 
-    fileprivate func makeHeir(_ succession: Succession, _ creators: [UserID]) async throws -> String
+    fileprivate func makeHeir(_ succession: Succession, _ creators: [UserID]) async throws -> RoomID
     {
         var request = try NewRoomRequest(
             .emptyObject,
@@ -105,7 +107,7 @@ extension Call {
 
     /// Moves what people find the room by, and asks them to go on in the new one. The old room may refuse parts of
     /// that to who may replace it: then they stay.
-    fileprivate func hand(_ legacy: RoomLegacy, from old: String, to new: String) async throws {
+    fileprivate func hand(_ legacy: RoomLegacy, from old: RoomID, to new: RoomID) async throws {
         func attempt(_ part: () async throws -> Void) async throws {
             do { try await part() } catch let error as MatrixError where error.status < 500 {}
         }
@@ -117,7 +119,7 @@ extension Call {
                 )
             }
         }
-        let type = "m.room.canonical_alias"
+        let type: ByteString = "m.room.canonical_alias"
         if let names = legacy.state(type), names != [:] {
             try await attempt { try await record(type, try names.canonicalContent(), in: new) }
             try await attempt { try await record(type, Array("{}".utf8), in: old) }

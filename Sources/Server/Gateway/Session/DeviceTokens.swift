@@ -27,7 +27,7 @@ struct DeviceTokens: Sendable {
 
 extension Gateway {
     /// - Parameter secret: 32 bytes that nobody has but this login.
-    func tokens(for device: NewDevice, of user: String, secret: [UInt8]) -> DeviceTokens {
+    func tokens(for device: NewDevice, of user: UserID, secret: [UInt8]) -> DeviceTokens {
         let partition = node.map.partition(of: user)
         guard !device.renewsTokens else { return tokens(secret, in: partition, renewal: 0) }
         let token = AccessToken.mint(.access, partition, secret: secret)
@@ -37,13 +37,13 @@ extension Gateway {
     /// What a renewal gives out.
     func tokens(_ secret: [UInt8], in partition: PartitionID, renewal: UInt64) -> DeviceTokens {
         let lifetime = settings.renewedTokenMilliseconds
-        func token(_ kind: AccessToken.Kind, endsAt: UInt64) -> String {
+        func token(_ kind: AccessToken.Kind, endsAt: WallTime) -> String {
             renewable.mint(kind, partition, secret: secret, renewal: renewal, endsAt: endsAt)
         }
         return DeviceTokens(
             mac: renewable.mac(of: secret),
-            access: token(.ending, endsAt: time + lifetime),
-            renewal: .init(token: token(.refresh, endsAt: 0), milliseconds: lifetime)
+            access: token(.ending, endsAt: time.adding(milliseconds: lifetime)),
+            renewal: .init(token: token(.refresh, endsAt: .zero), milliseconds: lifetime)
         )
     }
 }

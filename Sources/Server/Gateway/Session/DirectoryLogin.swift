@@ -1,7 +1,8 @@
 import HTTPService
 import Homeserver
 import Keyspace
-import MatrixModel
+package import MatrixModel
+package import Primitives
 package import Providers
 import Reading
 import Threads
@@ -38,8 +39,9 @@ struct DirectoryProblem: Error {
 /// When somebody is refused, so that the time does not tell why.
 package enum EvenTime {
     /// The next moment that is a number of whole seconds after the first.
-    package static func fullSecond(since asked: UInt64, now: UInt64) -> UInt64 {
-        asked + ((now - asked) / 1_000 + 1) * 1_000
+    package static func fullSecond(since asked: MonotonicTime, now: MonotonicTime) -> MonotonicTime
+    {
+        asked.adding(milliseconds: (now.milliseconds(since: asked) / 1_000 + 1) * 1_000)
     }
 }
 
@@ -55,7 +57,7 @@ extension Call {
         guard gateway.directory != nil else {
             return try await ownAccount(named: name, password: password, where: suffices)
         }
-        let asked = monotonicMilliseconds()
+        let asked = MonotonicTime.now
         var isOwn = false
         do throws(any Error) {
             return try await ownAccount(named: name, password: password) { account in
@@ -72,7 +74,7 @@ extension Call {
             }
             // Directories answer sooner where they know nobody of that name.
             await gateway.pause(
-                until: EvenTime.fullSecond(since: asked, now: monotonicMilliseconds())
+                until: EvenTime.fullSecond(since: asked, now: .now)
             )
             throw refusal
         }
@@ -133,7 +135,7 @@ extension Call {
         if let known = identities.first(where: \.isOfDirectory) {
             return try await directory.find(knownBy: known.subject)
         }
-        return try await directory.find(String(UserID(trusted: user).localpart))
+        return try await directory.find(String(user.localpart))
     }
 
     /// What interactive authentication asks of somebody who is logged in: the password of their account, or the one that
@@ -166,8 +168,8 @@ extension Call {
         gateway.directory != nil && factors.identities.contains(where: \.isOfDirectory)
     }
 
-    private func forgiveGuess(at user: String) async throws {
-        gateway.giveBack(try guess(at: user, try await gateway.account(user)))
+    private func forgiveGuess(at user: UserID) async throws {
+        gateway.giveBack(try guess(at: ByteString(user), try await gateway.account(user)))
     }
 
     /// Nil where there is none.
@@ -185,15 +187,17 @@ extension Call {
 }
 
 extension Gateway {
-    fileprivate func pause(until end: UInt64) async {
-        let now = monotonicMilliseconds()
+    fileprivate func pause(until end: MonotonicTime) async {
+        let now = MonotonicTime.now
         guard now < end else { return }
         await withCheckedContinuation { continuation in
-            alarms.schedule(afterMilliseconds: end - now) { continuation.resume() }
+            alarms.schedule(afterMilliseconds: end.milliseconds(since: now)) {
+                continuation.resume()
+            }
         }
     }
 
-    func lock(_ user: String, byDirectory isLocked: Bool) async throws {
+    func lock(_ user: UserID, byDirectory isLocked: Bool) async throws {
         try await lock(user, for: .byDirectory, isLocked)
     }
 }
@@ -214,7 +218,7 @@ extension AccountAdministration {
         }
     }
 
-    package func lock(_ user: String, byDirectory isLocked: Bool) async throws {
+    package func lock(_ user: UserID, byDirectory isLocked: Bool) async throws {
         try await gateway.lock(user, byDirectory: isLocked)
     }
 }

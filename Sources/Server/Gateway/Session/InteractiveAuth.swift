@@ -3,6 +3,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// User-interactive authentication
@@ -23,7 +24,7 @@ extension Call {
         let challenge = try challenge(stages, body)
         let names = factors.approvals.alive(at: time)
         let ways = [challenge.session.map { Array($0.utf8) }, approval?.name].compactMap { $0 }
-        if ways.contains(where: { names.contains(account.approval(of: $0, until: 0).name) }) {
+        if ways.contains(where: { names.contains(account.approval(of: $0, until: .zero).name) }) {
             return account
         }
         // The other ways hold no answer: whoever says that they were gone is asked again.
@@ -66,7 +67,7 @@ extension Call {
         var challenge = Challenge(
             stages: stages,
             request: InteractiveRequest(
-                by: authenticated?.session.userID ?? "",
+                by: authenticated?.session.userID,
                 "\(request.method.name) \(request.path)"
             ),
             now: time,
@@ -89,7 +90,7 @@ enum Approval: String, Sendable {
 
 extension Proof {
     /// Void with the password that it rests on.
-    func approval(of name: [UInt8], until end: UInt64) -> ExpiringName {
+    func approval(of name: [UInt8], until end: WallTime) -> ExpiringName {
         ExpiringName(Cipher.sha256(name + Array(" \(passwordVersion)".utf8)), until: end)
     }
 }
@@ -110,7 +111,7 @@ struct Challenge: Sendable {
     /// Any of them will do.
     let stages: [Stage]
     let request: InteractiveRequest
-    let now: UInt64
+    let now: WallTime
     let sessions: InteractiveSessions
     let nonce: [UInt8]
     let accountPage: String?
@@ -123,7 +124,7 @@ struct Challenge: Sendable {
     init(
         stages: [Stage],
         request: InteractiveRequest,
-        now: UInt64,
+        now: WallTime,
         sessions: InteractiveSessions,
         nonce: [UInt8],
         accountPage: String?

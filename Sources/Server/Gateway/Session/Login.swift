@@ -26,7 +26,7 @@ extension Endpoint {
             default: throw MatrixError(.unknown, "Unknown login type", status: 400)
             }
         var answer: JSONValue = [
-            "user_id": .string(user), "device_id": .string(device.id),
+            "user_id": .string(user.raw), "device_id": .string(device.id.raw),
             "home_server": .string(call.settings.serverName),
         ]
         tokens.write(into: &answer)
@@ -40,7 +40,7 @@ extension Endpoint {
         _ call: Call,
         _ body: JSONView,
         _ device: NewDevice
-    ) async throws -> (user: String, tokens: DeviceTokens) {
+    ) async throws -> (user: UserID, tokens: DeviceTokens) {
         let (name, password) = (try body.loginName(), try body.needText("password"))
         if WrittenSecrets.isAppPassword(password) {
             return try await appPasswordLogin(call, name, password, device)
@@ -61,7 +61,7 @@ extension Endpoint {
         _ name: String,
         _ password: String,
         _ device: NewDevice
-    ) async throws -> (user: String, tokens: DeviceTokens) {
+    ) async throws -> (user: UserID, tokens: DeviceTokens) {
         let mac = call.gateway.oauth.written.mac(password)
         guard let user = call.localUser(name), let account = try await call.gateway.account(user),
             !account.isDeactivated,
@@ -82,7 +82,7 @@ extension Endpoint {
         _ call: Call,
         _ loginToken: String,
         _ device: NewDevice
-    ) async throws -> (user: String, tokens: DeviceTokens) {
+    ) async throws -> (user: UserID, tokens: DeviceTokens) {
         let refusal = MatrixError.forbidden(
             "Invalid login token. The token has expired or has already been used."
         )

@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 
 /// `POST /_matrix/client/v1/login/get_token`
 /// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv1loginget_token>
@@ -28,7 +29,7 @@ extension Call {
         let issue = IssueLoginToken(
             userID: person.userID,
             tokenMAC: AccessToken.mac(token, key: gateway.node.tokenKey),
-            expiresAt: time + loginTokenMilliseconds
+            expiresAt: time.adding(milliseconds: loginTokenMilliseconds)
         )
         try await perform(.issueLoginToken(issue), confirmedBy: person)
         return token

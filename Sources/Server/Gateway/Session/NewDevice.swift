@@ -6,7 +6,7 @@ import Reading
 /// The device a login or a registration asks for.
 struct NewDevice: Sendable {
     /// As given by the client, or fresh.
-    var id: String
+    var id: DeviceID
     var name: String?
     /// It wants a refresh token, and an access token that ends.
     var renewsTokens = false
@@ -15,15 +15,17 @@ struct NewDevice: Sendable {
     private static let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZ".utf8)
 
     /// Ten capital letters, by as many random bytes.
-    static func freshID(of random: [UInt8]) -> String {
-        String(decoding: random.prefix(10).map { letters[Int($0) % letters.count] }, as: UTF8.self)
+    static func freshID(of random: [UInt8]) -> DeviceID {
+        let bytes = random.prefix(10).map { letters[Int($0) % letters.count] }
+        return DeviceID(trusted: String(decoding: bytes, as: UTF8.self))
     }
 }
 
 extension JSONView {
     func newDevice() throws(MatrixError) -> NewDevice {
         let given = try text("device_id")
-        if let given, DeviceID(given) == nil {
+        let id = given.flatMap { DeviceID($0) }
+        if given != nil, id == nil {
             throw .invalidParam(
                 "A device ID must be 1 to 255 bytes long and must not contain control characters"
             )
@@ -36,7 +38,7 @@ extension JSONView {
         }
         let random = (0..<10).map { _ in UInt8.random(in: 0...255) }
         return NewDevice(
-            id: given ?? NewDevice.freshID(of: random),
+            id: id ?? NewDevice.freshID(of: random),
             name: name,
             renewsTokens: try flag("refresh_token") ?? false
         )
@@ -45,7 +47,7 @@ extension JSONView {
 
 extension Call {
     /// What an account's partition is told of a device that logs in.
-    func login(_ device: NewDevice, _ tokens: DeviceTokens, of user: String) -> AddDevice {
+    func login(_ device: NewDevice, _ tokens: DeviceTokens, of user: UserID) -> AddDevice {
         AddDevice(
             userID: user,
             deviceID: device.id,
@@ -74,9 +76,9 @@ extension Call {
 
     /// `name` or `@name:server` as a user of this server, whose names have small letters only; nil for
     /// another server's and for what is no user ID.
-    func localUser(_ name: String) -> String? {
+    func localUser(_ name: String) -> UserID? {
         let text = name.hasPrefix("@") ? name : "@\(name):\(settings.serverName)"
         guard let id = UserID(text), id.serverName == settings.serverName else { return nil }
-        return "@\(id.localpart.lowercased()):\(id.serverName)"
+        return UserID(trusted: "@\(id.localpart.lowercased()):\(id.serverName)")
     }
 }

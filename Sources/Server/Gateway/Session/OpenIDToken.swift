@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// `POST /_matrix/client/v3/user/{userId}/openid/request_token`
@@ -14,7 +15,7 @@ extension Endpoint {
         let text = OpenIDText.mint(for: user, secret: node.random(AccessToken.secretCount))
         let token = ExpiringName(
             AccessToken.mac(text, key: node.tokenKey),
-            until: call.time + UInt64(lifetimeSeconds) * 1_000
+            until: call.time.adding(milliseconds: UInt64(lifetimeSeconds) * 1_000)
         )
         try await call.performUnlessRevoked(
             .issueOpenIDToken(IssueOpenIDToken(userID: user, token: token))
@@ -47,7 +48,7 @@ extension Endpoint {
             account.locks.isEmpty,
             try account.openIDTokens().alive(at: call.time).contains(mac)
         else { throw MatrixError.unknownToken() }
-        return Reply(["sub": .string(user)])
+        return Reply(["sub": .string(user.raw)])
     }
 }
 
@@ -56,16 +57,16 @@ extension Endpoint {
 private enum OpenIDText {
     private static let prefix = "wot_"
 
-    static func mint(for user: String, secret: [UInt8]) -> String {
+    static func mint(for user: UserID, secret: [UInt8]) -> String {
         prefix + Base64.encode(user.utf8, urlSafe: true) + "."
             + Base64.encode(secret, urlSafe: true)
     }
 
     /// Whom a token claims to be of.
-    static func user(of text: String) -> String? {
+    static func user(of text: String) -> UserID? {
         guard text.hasPrefix(prefix), let end = text.firstIndex(of: "."),
             let bytes = Base64.decode(text[..<end].utf8.dropFirst(prefix.utf8.count), urlSafe: true)
         else { return nil }
-        return String(validating: bytes, as: UTF8.self).flatMap { UserID($0)?.raw }
+        return String(validating: bytes, as: UTF8.self).flatMap { UserID($0) }
     }
 }

@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 extension GatewaySettings {
@@ -45,7 +46,7 @@ extension Call {
             throw MatrixError.wrongPassword
         }
         // By account and network: nobody locks somebody else out of their own account.
-        try gateway.limit(.loginPerAccount, guesser(of: user))
+        try gateway.limit(.loginPerAccount, guesser(of: ByteString(user)))
         return try await checkPassword(password, of: user, where: suffices)
     }
 
@@ -54,13 +55,13 @@ extension Call {
     @discardableResult
     func checkPassword(
         _ password: String,
-        of user: String,
+        of user: UserID,
         where suffices: (AccountView) throws -> Bool = { _ in true }
     ) async throws -> AccountView {
         let account = try await gateway.account(user)
         // Counted before the hash, so that many guesses at once are no more than one by one, and
         // given back to whoever was right.
-        let guess = try guess(at: user, account)
+        let guess = try guess(at: ByteString(user), account)
         try gateway.take(guess)
         // What is no hash is seen at once: an account that others open takes as long as one that is not there.
         let stored = try account.flatMap { try $0.hasPassword ? $0.passwordHash() : nil }
@@ -86,7 +87,7 @@ extension Call {
     }
 
     /// Whose guesses at an account are counted together.
-    func guesser(of user: String) -> String { "\(user) \(request.remoteAddress.household)" }
+    func guesser(of user: ByteString) -> ByteString { "\(user) \(request.remoteAddress.household)" }
 
     /// Whose passwords take turns with those of others.
     var site: String { request.remoteAddress.site.description }
@@ -99,7 +100,7 @@ extension Call {
     /// What one guess is counted by: the network that it comes from, so that nobody keeps others out; and
     /// all networks together that the account never logged in from, so that nobody gets more guesses by
     /// coming from everywhere.
-    func guess(at user: String, _ account: AccountView?) throws -> [Gateway.Cost] {
+    func guess(at user: ByteString, _ account: AccountView?) throws -> [Gateway.Cost] {
         let own = Gateway.Cost(.failedLogin, guesser(of: user))
         if let account, try isAtHome(account) { return [own] }
         return [own, Gateway.Cost(.strangerLogin, user), Gateway.Cost(.strangerLoginsPerDay, user)]
@@ -109,10 +110,12 @@ extension Call {
     /// the person's own network: so there is a count for each day there, too. One for all of them: whoever has a
     /// device makes any network the person's own.
     func codeGuess(at account: AccountView) throws -> [Gateway.Cost] {
-        let name = "second factor of \(account.userID)"
+        let name: ByteString = "second factor of \(account.userID)"
         let costs = try guess(at: name, account)
         let isCounted = costs.contains { $0.kind == .strangerLoginsPerDay }
-        return costs + (isCounted ? [] : [Gateway.Cost(.strangerLoginsPerDay, name + " at home")])
+        return costs
+            + (isCounted
+                ? [] : [Gateway.Cost(.strangerLoginsPerDay, ByteString("\(name) at home"))])
     }
 
     /// Whether the account is or was logged in where the request comes from.

@@ -43,9 +43,10 @@ extension Gateway {
         else { throw MatrixError.unknownToken() }
         // Only who has a token of this account comes this far: neighbours keep nobody from renewing.
         // Nor does one device the others: those whose time has come are counted each by itself.
-        let isDue = owner.renewedAt + settings.renewedTokenMilliseconds / 2 <= time
-        let counted = isDue ? "\(owner.userID) \(owner.deviceID)" : owner.userID
-        try limit(.loginPerAccount, "renewals of " + counted)
+        let isDue =
+            owner.renewedAt.adding(milliseconds: settings.renewedTokenMilliseconds / 2) <= time
+        let counted = isDue ? "\(owner.userID) \(owner.deviceID)" : owner.userID.raw
+        try limit(.loginPerAccount, ByteString("renewals of \(counted)"))
         // Two go on with one login: somebody has copied it. Neither can be told from the other.
         guard
             Renewal.holds(

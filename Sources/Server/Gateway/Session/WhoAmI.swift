@@ -7,7 +7,7 @@ import MatrixModel
 extension Endpoint {
     static let whoAmI = Endpoint(.get, "/account/whoami") { call in
         Reply([
-            "user_id": .string(call.user), "device_id": .string(call.session.deviceID),
+            "user_id": .string(call.user.raw), "device_id": .string(call.session.deviceID.raw),
             "is_guest": false,
         ])
     }

@@ -1,6 +1,7 @@
 import HTTPService
 import MatrixModel
 import MatrixRules
+import Primitives
 import Reading
 
 /// `GET /_matrix/client/v3/user/{userId}/account_data/{type}`
@@ -29,7 +30,8 @@ extension Endpoint {
 }
 
 extension Call {
-    fileprivate func accountData(_ type: String, in roomID: String = "") async throws -> Reply {
+    fileprivate func accountData(_ type: ByteString, in roomID: RoomID? = nil) async throws -> Reply
+    {
         guard let content = try await ownAccount().accountData(type, in: roomID) else {
             throw MatrixError.notFound("Account data not found")
         }

@@ -9,8 +9,9 @@ import Reading
 /// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3presenceuseridstatus>
 extension Endpoint {
     static let getPresence = Endpoint(.get, "/presence/{userId}/status") { call in
-        let user = call.path("userId")
-        guard UserID(user) != nil else { throw MatrixError.invalidParam("Invalid user ID") }
+        guard let user = UserID(call.path("userId")) else {
+            throw MatrixError.invalidParam("Invalid user ID")
+        }
         guard call.gateway.reading.presence == nil else {
             let view = try await call.latest(call.user, user)
             return Reply(try view.presence(of: user, by: call.requester))

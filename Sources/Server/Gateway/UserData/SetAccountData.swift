@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 
 /// `PUT /_matrix/client/v3/user/{userId}/account_data/{type}`
 /// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3useruseridaccount_datatype>
@@ -11,7 +12,7 @@ extension Endpoint {
         "/user/{userId}/account_data/{type}",
         body: .accountData
     ) { call in
-        try await call.setAccountData(room: "")
+        try await call.setAccountData(room: nil)
     }
 }
 
@@ -28,7 +29,7 @@ extension Endpoint {
 }
 
 extension Call {
-    fileprivate func setAccountData(room roomID: String) async throws -> Reply {
+    fileprivate func setAccountData(room roomID: RoomID?) async throws -> Reply {
         let user = try ownUser()
         let type = try accountDataType()
         let body = try body()
@@ -55,8 +56,8 @@ extension Call {
         return .empty
     }
 
-    func accountDataType() throws(MatrixError) -> String {
-        let type = path("type")
+    func accountDataType() throws(MatrixError) -> ByteString {
+        let type = ByteString(path("type"))
         guard (1...255).contains(type.utf8.count) else {
             throw .invalidParam("An account data type must be 1 to 255 bytes long")
         }

@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// `GET /_matrix/client/v3/user/{userId}/rooms/{roomId}/tags`
@@ -31,11 +32,11 @@ extension Endpoint {
             $0.key != "order" || $0.value != .null
         }
         try await call.editTags { tags throws(MatrixError) in
-            tags.removeAll { $0.key == tag }
+            tags.removeAll { ByteString($0.key) == tag }
             guard tags.count < tagsMax else {
                 throw MatrixError.invalidParam("A room may have at most \(tagsMax) tags")
             }
-            tags.append(.init(tag, .object(members)))
+            tags.append(.init(tag.raw, .object(members)))
         }
         return .empty
     }
@@ -49,7 +50,7 @@ extension Endpoint {
         "/user/{userId}/rooms/{roomId}/tags/{tag}"
     ) { call in
         let tag = try call.tag()
-        try await call.editTags { tags in tags.removeAll { $0.key == tag } }
+        try await call.editTags { tags in tags.removeAll { ByteString($0.key) == tag } }
         return .empty
     }
 }
@@ -57,15 +58,15 @@ extension Endpoint {
 private let tagsMax = 100
 
 extension Call {
-    fileprivate func tag() throws(MatrixError) -> String {
-        let tag = path("tag")
+    fileprivate func tag() throws(MatrixError) -> ByteString {
+        let tag = ByteString(path("tag"))
         guard (1...255).contains(tag.utf8.count) else {
             throw .invalidParam("A tag must be 1 to 255 bytes long")
         }
         return tag
     }
 
-    fileprivate func tags(of roomID: String) async throws -> Stored<[JSONValue.Member]> {
+    fileprivate func tags(of roomID: RoomID) async throws -> Stored<[JSONValue.Member]> {
         let stored = try await ownAccount().storedAccountData("m.tag", in: roomID)
         let content = stored.value.flatMap { try? JSONValue(parsing: $0) }
         return Stored(value: content?["tags"]?.members ?? [], index: stored.index)

@@ -1,5 +1,6 @@
 import Encryption
-import Primitives
+package import MatrixModel
+package import Primitives
 
 /// The six digits that an authenticator app shows for 30 seconds (RFC 6238, as all apps have it).
 package enum AuthenticatorCode {
@@ -7,8 +8,8 @@ package enum AuthenticatorCode {
     private static let stepSeconds: UInt64 = 30
     private static let digits = 6
 
-    package static func step(at milliseconds: UInt64) -> UInt64 {
-        milliseconds / 1_000 / stepSeconds
+    package static func step(at time: WallTime) -> UInt64 {
+        time.milliseconds / 1_000 / stepSeconds
     }
 
     package static func code(_ secret: [UInt8], step: UInt64) -> String {
@@ -25,19 +26,19 @@ package enum AuthenticatorCode {
     package static func step(
         of typed: String,
         _ secret: [UInt8],
-        now milliseconds: UInt64
+        now time: WallTime
     ) -> UInt64? {
         // Some type it as it is shown, in two groups.
         let text = typed.filter { !$0.isWhitespace }
-        let now = step(at: milliseconds)
+        let now = step(at: time)
         return [now, now &- 1, now + 1].first {
             Cipher.constantTimeEquals(Array(text.utf8), Array(code(secret, step: $0).utf8))
         }
     }
 
     /// What an app reads from a picture.
-    package static func address(_ secret: [UInt8], server: String, userID: String) -> String {
-        let (server, user) = (PercentEncoding.encode(server), PercentEncoding.encode(userID))
+    package static func address(_ secret: [UInt8], server: String, userID: UserID) -> String {
+        let (server, user) = (PercentEncoding.encode(server), PercentEncoding.encode(userID.raw))
         return "otpauth://totp/\(server):\(user)?secret=\(Base32.encode(secret))&issuer=\(server)"
     }
 }

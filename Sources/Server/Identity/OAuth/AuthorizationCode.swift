@@ -1,6 +1,6 @@
 import Encryption
 import MatrixModel
-import Primitives
+package import Primitives
 
 /// What a client gets tokens for, once. It says itself for whom and for which request it was given out, so that
 /// nothing is kept before it is used (`SpendCode`).
@@ -12,8 +12,7 @@ package struct AuthorizationCode: Sendable, Hashable {
 
     /// Names it among those of its user.
     package let id: [UInt8]
-    /// Milliseconds since 1970.
-    package let expiresAt: UInt64
+    package let expiresAt: WallTime
     package let person: ProvenPerson
     package let clientName: String
     package let request: AuthorizationRequest
@@ -24,11 +23,11 @@ package struct AuthorizationCode: Sendable, Hashable {
         for request: AuthorizationRequest,
         of clientName: String,
         _ person: ProvenPerson,
-        now: UInt64
+        now: WallTime
     ) {
         precondition(id.count == Self.idCount, "a code's name is as long as all others")
         self.id = id
-        expiresAt = now + Self.lifetime
+        expiresAt = now.adding(milliseconds: Self.lifetime)
         self.person = person
         self.clientName = clientName
         self.request = request
@@ -65,7 +64,7 @@ package struct AuthorizationCode: Sendable, Hashable {
     }
 
     /// Nil for what these servers did not give out, and for what is over.
-    package static func open(_ text: String, by notes: SealedNotes, now: UInt64) -> Self? {
+    package static func open(_ text: String, by notes: SealedNotes, now: WallTime) -> Self? {
         guard text.hasPrefix(prefix) else { return nil }
         return notes.open(text.utf8.dropFirst(prefix.utf8.count), now: now).flatMap {
             try? Self($0)

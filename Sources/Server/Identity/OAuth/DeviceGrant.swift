@@ -1,6 +1,6 @@
 package import Encryption
-import MatrixModel
-import Primitives
+package import MatrixModel
+package import Primitives
 
 /// The codes and tokens of `warbler login` (RFC 8628). Each proves itself at every node, so that nothing is kept for
 /// whoever asks for a code. Drawn in `Specs/Reference/Formats/AccessToken.md`.
@@ -42,23 +42,23 @@ package struct DeviceGrant: Sendable {
     /// One that the terminal shows, and one that it keeps to itself.
     package func codes(
         for network: String,
-        now: UInt64,
+        now: WallTime,
         random: (Int) -> [UInt8]
-    ) -> (user: String, device: String) {
+    ) -> (userCode: String, deviceCode: String) {
         var user = Base32.encode(random(5))
         user += letters(4, .cliUserCodeNetwork, of: "\(user) \(network)")
-        user += letters(4, .cliUserCodeTime, of: "\(user) \(now / Self.minute)")
-        let end = now + Self.codeLifetime
+        user += letters(4, .cliUserCodeTime, of: "\(user) \(now.milliseconds / Self.minute)")
+        let end = now.adding(milliseconds: Self.codeLifetime)
         return (
             user, deviceCodes.seal(Array(user.utf8), until: end, nonce: random(Cipher.nonceCount))
         )
     }
 
     /// Whether these servers gave it out lately. The clock of the one that did may be a moment ahead.
-    package func isAlive(_ userCode: String, now: UInt64) -> Bool {
+    package func isAlive(_ userCode: String, now: WallTime) -> Bool {
         let start = userCode.prefix(12)
-        return ((now - min(now, Self.codeLifetime)) / Self.minute...now / Self.minute + 1).contains
-        {
+        let earliest = now.subtracting(milliseconds: Self.codeLifetime).milliseconds / Self.minute
+        return (earliest...now.milliseconds / Self.minute + 1).contains {
             userCode == start + letters(4, .cliUserCodeTime, of: "\(start) \($0)")
         }
     }
@@ -70,7 +70,7 @@ package struct DeviceGrant: Sendable {
     }
 
     /// Nil for one that is over.
-    package func userCode(of deviceCode: String, now: UInt64) -> String? {
+    package func userCode(of deviceCode: String, now: WallTime) -> String? {
         deviceCodes.open(deviceCode.utf8, now: now).map {
             String(decoding: $0.content, as: UTF8.self)
         }
@@ -78,7 +78,7 @@ package struct DeviceGrant: Sendable {
 
     /// What the page shows to who approved, and the terminal has to bring: 40 bits. Whoever sent somebody a user code
     /// does not see it.
-    package func answer(to userCode: String, by userID: String) -> String {
+    package func answer(to userCode: String, by userID: UserID) -> String {
         letters(8, .cliConfirmationCode, of: "\(userCode) \(userID)")
     }
 
@@ -86,19 +86,19 @@ package struct DeviceGrant: Sendable {
 
     /// What a login rests on: it is void once any of it is otherwise.
     package struct Holder: Sendable, Hashable {
-        package let userID: String
+        package let userID: UserID
         package let passwordVersion: UInt64
         /// Of their role.
         package let tenure: UInt64
 
-        package init(userID: String, passwordVersion: UInt64, tenure: UInt64) {
+        package init(userID: UserID, passwordVersion: UInt64, tenure: UInt64) {
             self.userID = userID
             self.passwordVersion = passwordVersion
             self.tenure = tenure
         }
     }
 
-    package func token(for holder: Holder, until end: UInt64, nonce: [UInt8]) -> String {
+    package func token(for holder: Holder, until end: WallTime, nonce: [UInt8]) -> String {
         var writer = ByteWriter()
         writer.string(holder.userID)
         writer.varint(holder.passwordVersion)
@@ -107,7 +107,7 @@ package struct DeviceGrant: Sendable {
     }
 
     /// Nil for any other token, and for one that is over. The account says whether it was logged out.
-    package func holder(of token: String, now: UInt64) -> Holder? {
+    package func holder(of token: String, now: WallTime) -> Holder? {
         guard token.hasPrefix(Self.tokenPrefix),
             let note = tokens.open(token.utf8.dropFirst(Self.tokenPrefix.utf8.count), now: now)
         else { return nil }

@@ -1,5 +1,6 @@
 package import Encryption
 package import MatrixModel
+package import Primitives
 
 /// ID tokens (OpenID Connect): whoever asks for the scope `openid` is told who has logged in. They open nothing here.
 /// All nodes sign with the same key.
@@ -31,18 +32,17 @@ package struct IdentityTokens: Sendable {
         ]
     }
 
-    /// - Parameter milliseconds: since 1970.
     package func mint(
         from issuer: String,
-        of userID: String,
+        of userID: UserID,
         for client: String,
         nonce: String?,
-        now milliseconds: UInt64
+        now time: WallTime
     ) throws -> String {
-        let now = milliseconds / 1_000
+        let now = time.milliseconds / 1_000
         let header: JSONValue = ["alg": "EdDSA", "typ": "JWT", "kid": .string(name)]
         var claims: JSONValue = [
-            "iss": .string(issuer), "sub": .string(userID), "aud": .string(client),
+            "iss": .string(issuer), "sub": .string(userID.raw), "aud": .string(client),
             "iat": .integer(Int64(now)), "exp": .integer(Int64(now + Self.lifetimeSeconds)),
         ]
         if let nonce { claims["nonce"] = .string(nonce) }

@@ -1,4 +1,5 @@
 import MatrixModel
+import Primitives
 
 /// Why a client's OAuth request is refused, in the words of RFC 6749 and RFC 7591.
 package struct OAuthRefusal: Error, Hashable, Sendable {
@@ -28,22 +29,22 @@ package struct OAuthRefusal: Error, Hashable, Sendable {
 
 /// The fields of a request, from its query or its form.
 package struct OAuthFields: Sendable {
-    private var values: [String: String] = [:]
+    private var values: [ByteString: String] = [:]
 
     /// A field that comes twice is refused: proxies and servers disagree about which of them counts.
     package init(_ items: [(name: String, value: String)]) throws(OAuthRefusal) {
         // An empty one counts as left out.
         for (name, value) in items where !value.isEmpty {
-            guard values.updateValue(value, forKey: name) == nil else {
+            guard values.updateValue(value, forKey: ByteString(name)) == nil else {
                 throw OAuthRefusal(.invalidRequest, "The request contains a duplicate parameter")
             }
         }
     }
 
-    package subscript(_ name: String) -> String? { values[name] }
+    package subscript(_ name: String) -> String? { values[ByteString(name)] }
 
     package func need(_ name: String) throws(OAuthRefusal) -> String {
-        guard let value = values[name] else {
+        guard let value = self[name] else {
             throw OAuthRefusal(.invalidRequest, "Missing parameter: \(name)")
         }
         return value

@@ -1,4 +1,5 @@
-import MatrixModel
+package import MatrixModel
+import Primitives
 
 /// What a client asks for: all of the Client-Server API, as one device that it names itself
 /// (<https://spec.matrix.org/v1.19/client-server-api/#scope>).
@@ -6,14 +7,14 @@ package struct OAuthScope: Sendable, Hashable {
     /// Clients of before v1.15 know the second.
     private static let spellings = ["urn:matrix:client:", "urn:matrix:org.matrix.msc2967.client:"]
 
-    package let device: String
+    package let device: DeviceID
     /// What is granted, as it was spelt.
     package let text: String
     /// An ID token is wanted.
     package let hasIdentity: Bool
 
     package init(_ text: String) throws(OAuthRefusal) {
-        var (granted, devices, hasAPI) = ([String](), Set<String>(), false)
+        var (granted, devices, hasAPI) = ([String](), Set<ByteString>(), false)
         for word in text.split(separator: " ") {
             let rest = Self.spellings.first { word.hasPrefix($0) }.map {
                 word.dropFirst($0.count)
@@ -21,15 +22,15 @@ package struct OAuthScope: Sendable, Hashable {
             if rest == "api:*" {
                 hasAPI = true
             } else if let device = rest, device.hasPrefix("device:") {
-                devices.insert(String(device.dropFirst("device:".count)))
+                devices.insert(ByteString(String(device.dropFirst("device:".count))))
             } else if word != "openid" {
                 // What is not known is not granted, and the answer says so.
                 continue
             }
             granted.append(String(word))
         }
-        guard hasAPI, let device = devices.first, devices.count == 1,
-            DeviceID(device) != nil, device.utf8.allSatisfy(Self.isScopeByte)
+        guard hasAPI, let name = devices.first, devices.count == 1,
+            let device = DeviceID(name.raw), device.utf8.allSatisfy(Self.isScopeByte)
         else {
             throw OAuthRefusal(
                 .invalidScope,

@@ -1,5 +1,6 @@
 package import Encryption
-import Primitives
+package import MatrixModel
+package import Primitives
 
 /// A login that is under way on the login page. It travels in the page's forms, sealed, so any node goes on where
 /// another one began.
@@ -29,12 +30,12 @@ package struct PageLogin: Sendable, Hashable {
 
     package struct Confirmation: Sendable, Hashable {
         /// Whose client asked.
-        package let userID: String
+        package let userID: UserID
         /// The interactive session.
         package let name: [UInt8]
         /// The path of what is to happen.
         package let action: String
-        package init(userID: String, name: [UInt8], action: String) {
+        package init(userID: UserID, name: [UInt8], action: String) {
             self.userID = userID
             self.name = name
             self.action = action
@@ -62,7 +63,7 @@ package struct PageLogin: Sendable, Hashable {
         self.purpose = purpose
     }
 
-    package func sealed(by notes: SealedNotes, now: UInt64, nonce: [UInt8]) -> String {
+    package func sealed(by notes: SealedNotes, now: WallTime, nonce: [UInt8]) -> String {
         var writer = ByteWriter(reserving: 512)
         writer.raw(browser.bytes)
         writer.string(language)
@@ -70,7 +71,11 @@ package struct PageLogin: Sendable, Hashable {
         writer.bool(person != nil)
         person?.encode(into: &writer)
         writer.blob(newSecret)
-        return notes.seal(writer.bytes, until: now + Self.lifetime, nonce: nonce)
+        return notes.seal(
+            writer.bytes,
+            until: now.adding(milliseconds: Self.lifetime),
+            nonce: nonce
+        )
     }
 
     /// Nil for what these servers did not write, for what is over, and for another browser's.
@@ -78,7 +83,7 @@ package struct PageLogin: Sendable, Hashable {
         _ text: String,
         in browser: Digest,
         by notes: SealedNotes,
-        now: UInt64
+        now: WallTime
     ) -> Self? {
         guard let note = notes.open(text.utf8, now: now), let login = try? Self(note),
             login.browser == browser

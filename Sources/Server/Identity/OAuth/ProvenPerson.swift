@@ -1,20 +1,20 @@
 package import Encryption
-import Primitives
+package import MatrixModel
+package import Primitives
 
 /// Somebody who has shown that an account is theirs.
 package struct ProvenPerson: Sendable, Hashable {
-    package let userID: String
+    package let userID: UserID
     /// Of the account when they did: what was shown is void once that is another one.
     package let passwordVersion: UInt64
-    /// Milliseconds since 1970.
-    package let provenAt: UInt64
+    package let provenAt: WallTime
     /// They showed a second factor as well, here or where they come from.
     package var hasSecondFactor: Bool
 
     package init(
-        userID: String,
+        userID: UserID,
         passwordVersion: UInt64,
-        provenAt: UInt64,
+        provenAt: WallTime,
         hasSecondFactor: Bool = false
     ) {
         self.userID = userID
@@ -33,7 +33,7 @@ package struct ProvenPerson: Sendable, Hashable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         userID = try reader.string()
         passwordVersion = try reader.varint()
-        provenAt = try reader.varint()
+        provenAt = try reader.wallTime()
         hasSecondFactor = try reader.bool()
     }
 
@@ -42,7 +42,7 @@ package struct ProvenPerson: Sendable, Hashable {
     /// - Parameter browser: of the secret that this browser has beside it.
     package func sealed(
         in browser: Digest,
-        until end: UInt64,
+        until end: WallTime,
         by notes: SealedNotes,
         nonce: [UInt8]
     ) -> String {
@@ -57,7 +57,7 @@ package struct ProvenPerson: Sendable, Hashable {
         _ text: String,
         in browser: Digest,
         by notes: SealedNotes,
-        now: UInt64
+        now: WallTime
     ) -> Self? {
         guard let note = notes.open(text.utf8, now: now) else { return nil }
         var reader = ByteReader(note.content)

@@ -1,16 +1,16 @@
 package import Encryption
-import MatrixModel
+package import MatrixModel
 import Primitives
 
 /// Whom a passkey is asked of: somebody whose password was right, in one browser.
 package struct PasskeyHolder: Sendable, Hashable {
     /// Of the secret in the browser's cookie.
     package let browser: Digest
-    package let userID: String
+    package let userID: UserID
     /// Of the account: what was asked before it rose is void.
     package let generation: UInt64
 
-    package init(_ userID: String, generation: UInt64, in browser: Digest) {
+    package init(_ userID: UserID, generation: UInt64, in browser: Digest) {
         self.userID = userID
         self.generation = generation
         self.browser = browser
@@ -31,22 +31,26 @@ struct PasskeyQuestion: Hashable {
     let purpose: Purpose
     let holder: PasskeyHolder
 
-    func sealed(by notes: SealedNotes, now: UInt64, nonce: [UInt8]) -> String {
+    func sealed(by notes: SealedNotes, now: WallTime, nonce: [UInt8]) -> String {
         var writer = ByteWriter(reserving: 96)
         writer.u8(purpose.rawValue)
         writer.raw(holder.browser.bytes)
         writer.string(holder.userID)
         writer.varint(holder.generation)
-        return notes.seal(writer.bytes, until: now + Self.lifetime, nonce: nonce)
+        return notes.seal(
+            writer.bytes,
+            until: now.adding(milliseconds: Self.lifetime),
+            nonce: nonce
+        )
     }
 
     /// Until when this very question holds, as which it was put; nil for any other.
-    func end(of text: String, by notes: SealedNotes, now: UInt64) -> UInt64? {
+    func end(of text: String, by notes: SealedNotes, now: WallTime) -> WallTime? {
         guard let note = notes.open(text.utf8, now: now) else { return nil }
         var reader = ByteReader(note.content)
         guard let purpose = try? Purpose(rawValue: reader.u8()), purpose == self.purpose,
             let browser = try? reader.raw(Digest.count), Digest(browser) == holder.browser,
-            let userID = try? reader.string(), userID == holder.userID,
+            let userID: UserID = try? reader.string(), userID == holder.userID,
             let generation = try? reader.varint(), generation == holder.generation,
             reader.isAtEnd
         else { return nil }

@@ -1,5 +1,6 @@
 package import Encryption
 package import MatrixModel
+package import Primitives
 
 /// Passkeys and security keys as a second factor (<https://www.w3.org/TR/webauthn-3/>), without attestation: whoever
 /// knows the password may bring what they like. Nothing is kept here; the account knows its passkeys, and which
@@ -22,8 +23,7 @@ package struct Passkeys: Sendable {
         package let id: [UInt8]
         package let signCount: UInt32
         package let question: [UInt8]
-        /// Milliseconds since 1970.
-        package let questionEndsAt: UInt64
+        package let questionEndsAt: WallTime
     }
 
     private static let questionNameCount = 16
@@ -47,7 +47,7 @@ package struct Passkeys: Sendable {
         for holder: PasskeyHolder,
         at site: PasskeySite,
         besides known: [Known],
-        now: UInt64,
+        now: WallTime,
         nonce: [UInt8]
     ) -> JSONValue {
         let question = PasskeyQuestion(purpose: .add, holder: holder)
@@ -57,7 +57,7 @@ package struct Passkeys: Sendable {
             "rp": ["id": .string(site.host), "name": .string(site.host)],
             "user": [
                 "id": .string(Base64.encode(handle, urlSafe: true)),
-                "name": .string(holder.userID), "displayName": .string(holder.userID),
+                "name": .string(holder.userID.raw), "displayName": .string(holder.userID.raw),
             ],
             "challenge": .string(question.sealed(by: questions, now: now, nonce: nonce)),
             "pubKeyCredParams": .array(
@@ -81,7 +81,7 @@ package struct Passkeys: Sendable {
         for holder: PasskeyHolder,
         at site: PasskeySite,
         by known: [Known],
-        now: UInt64,
+        now: WallTime,
         nonce: [UInt8]
     ) -> JSONValue {
         let question = PasskeyQuestion(purpose: .prove, holder: holder)
@@ -109,7 +109,7 @@ package struct Passkeys: Sendable {
         _ answer: String,
         by holder: PasskeyHolder,
         at site: PasskeySite,
-        now: UInt64
+        now: WallTime
     ) throws(PasskeyRefusal) -> Known {
         let parts = try Self.parts(of: answer, count: 2)
         let client = try PasskeyClientData(parts[0], for: .add, at: site)
@@ -129,7 +129,7 @@ package struct Passkeys: Sendable {
         by holder: PasskeyHolder,
         at site: PasskeySite,
         known: [Known],
-        now: UInt64
+        now: WallTime
     ) throws(PasskeyRefusal) -> Proof {
         let parts = try Self.parts(of: answer, count: 4)
         guard let passkey = known.first(where: { $0.id == parts[0] }) else { throw .unknownPasskey }
@@ -160,8 +160,8 @@ package struct Passkeys: Sendable {
         of question: String,
         for purpose: PasskeyQuestion.Purpose,
         _ holder: PasskeyHolder,
-        now: UInt64
-    ) throws(PasskeyRefusal) -> UInt64 {
+        now: WallTime
+    ) throws(PasskeyRefusal) -> WallTime {
         let asked = PasskeyQuestion(purpose: purpose, holder: holder)
         guard let end = asked.end(of: question, by: questions, now: now) else { throw .stale }
         return end

@@ -1,5 +1,6 @@
 package import Encryption
 import MatrixModel
+import Primitives
 import Synchronization
 import Threads
 
@@ -106,7 +107,7 @@ package final class PasswordHasher: Sendable {
         guard room.withLock({ $0.enter(site) }) else { throw Overloaded() }
         defer { room.withLock { $0.leave(site) } }
         return await withCheckedContinuation { continuation in
-            turns.submit(for: site) { continuation.resume(returning: body()) }
+            turns.submit(for: ByteString(site)) { continuation.resume(returning: body()) }
         }
     }
 

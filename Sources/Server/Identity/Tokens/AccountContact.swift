@@ -1,3 +1,5 @@
+package import Primitives
+
 package struct ContactLimits: Sendable, Equatable {
     /// A copy this fresh is as good as the leader's.
     package var freshMilliseconds: UInt64 = 1_000
@@ -10,8 +12,7 @@ package struct ContactLimits: Sendable, Equatable {
 /// known to be: a token that was revoked elsewhere ends here as soon as this node hears of it, and at the
 /// latest when it has heard nothing for too long. One for each partition; no clock, lock or node in it.
 ///
-/// Times are milliseconds of a clock that only goes forward. A *lag* is how long ago this node surely had
-/// all of the partition, as far as the node itself knows.
+/// A *lag* is the number of milliseconds since this node last had all of the partition.
 package struct AccountContact<Waiter: Sendable>: Sendable {
     package enum Step: Sendable {
         /// What is remembered holds.
@@ -24,27 +25,27 @@ package struct AccountContact<Waiter: Sendable>: Sendable {
 
     /// A question to the leader that is under way.
     private struct Inquiry: Sendable {
-        let began: UInt64
+        let began: MonotonicTime
         var waiters: [Waiter]
     }
 
     private let limits: ContactLimits
     /// When the last question began that was answered: by then nothing was missing.
-    private var heard: UInt64?
+    private var heard: MonotonicTime?
     private var inquiry: Inquiry?
 
     package init(_ limits: ContactLimits) { self.limits = limits }
 
-    private func age(_ lag: UInt64, _ now: UInt64) -> UInt64 {
-        min(lag, heard.map { now - min($0, now) } ?? .max)
+    private func age(_ lag: UInt64, _ now: MonotonicTime) -> UInt64 {
+        min(lag, heard.map { now.milliseconds(since: $0) } ?? .max)
     }
 
-    package func isLost(lag: UInt64, now: UInt64) -> Bool {
+    package func isLost(lag: UInt64, now: MonotonicTime) -> Bool {
         age(lag, now) > limits.lostMilliseconds
     }
 
     /// Somebody comes with a token that is remembered.
-    package mutating func check(_ waiter: Waiter, lag: UInt64, now: UInt64) -> Step {
+    package mutating func check(_ waiter: Waiter, lag: UInt64, now: MonotonicTime) -> Step {
         if age(lag, now) < limits.freshMilliseconds { return .holds }
         let isFirst = inquiry == nil
         if isFirst { inquiry = Inquiry(began: now, waiters: []) }
@@ -56,12 +57,12 @@ package struct AccountContact<Waiter: Sendable>: Sendable {
     /// late counts for those who come after it.
     /// - Returns: who waited for it, and whether what is remembered holds.
     package mutating func end(
-        _ began: UInt64,
+        _ began: MonotonicTime,
         isAnswered: Bool,
         lag: UInt64,
-        now: UInt64
+        now: MonotonicTime
     ) -> (waiters: [Waiter], holds: Bool) {
-        if isAnswered { heard = max(heard ?? 0, began) }
+        if isAnswered { heard = max(heard ?? .zero, began) }
         guard let inquiry, inquiry.began == began else { return ([], false) }
         self.inquiry = nil
         return (inquiry.waiters, !isLost(lag: lag, now: now))

@@ -1,25 +1,26 @@
 package import Encryption
-import MatrixModel
-import Primitives
+package import MatrixModel
+package import Primitives
 
 /// Whom and what an interactive session is for.
 package struct InteractiveRequest: Sendable, Hashable {
-    /// Empty where nobody is logged in yet.
-    package let userID: String
+    /// Nil if the request is unauthenticated.
+    package let userID: UserID?
     /// Method and path.
     package let action: String
-    package init(by userID: String, _ action: String) {
+    package init(by userID: UserID?, _ action: String) {
         self.userID = userID
         self.action = action
     }
 
     func encode(into writer: inout ByteWriter) {
-        writer.string(userID)
+        writer.string(userID?.raw ?? "")
         writer.string(action)
     }
 
     init(from reader: inout ByteReader) throws(DecodeError) {
-        userID = try reader.string()
+        let text: String = try reader.string()
+        userID = text.isEmpty ? nil : UserID(trusted: text)
         action = try reader.string()
     }
 }
@@ -53,28 +54,32 @@ package struct InteractiveSessions: Sendable {
     package func begin(
         _ request: InteractiveRequest,
         remembering memory: [UInt8],
-        now: UInt64,
+        now: WallTime,
         nonce: [UInt8]
     ) -> String {
         var writer = ByteWriter(reserving: 128 + memory.count)
         request.encode(into: &writer)
         writer.raw(memory)
-        return notes.seal(writer.bytes, until: now + Self.lifetime, nonce: nonce)
+        return notes.seal(
+            writer.bytes,
+            until: now.adding(milliseconds: Self.lifetime),
+            nonce: nonce
+        )
     }
 
-    package func find(_ text: String, _ request: InteractiveRequest, now: UInt64) -> Finding {
+    package func find(_ text: String, _ request: InteractiveRequest, now: WallTime) -> Finding {
         guard let (known, memory) = read(text, now: now) else { return .isUnknown }
         return known == request ? .holds(remembered: memory) : .isOfAnother
     }
 
     /// What a session is for, on the page where its user confirms it.
-    package func request(of text: String, now: UInt64) -> InteractiveRequest? {
+    package func request(of text: String, now: WallTime) -> InteractiveRequest? {
         read(text, now: now)?.request
     }
 
     private func read(
         _ text: String,
-        now: UInt64
+        now: WallTime
     ) -> (request: InteractiveRequest, memory: [UInt8])? {
         guard let note = notes.open(text.utf8, now: now) else { return nil }
         var reader = ByteReader(note.content)

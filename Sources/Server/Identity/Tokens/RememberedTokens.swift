@@ -16,25 +16,24 @@ package final class RememberedTokens: Sendable {
     private let limits: ContactLimits
     private let lag: @Sendable (PartitionID) -> UInt64
     private let ask: @Sendable (PartitionID, _ done: @escaping @Sendable (Bool) -> Void) -> Void
-    private let milliseconds: @Sendable () -> UInt64
+    private let now: @Sendable () -> MonotonicTime
     private let schedule: Schedule
     private let contacts = Mutex<[PartitionID: AccountContact<Waiter>]>([:])
 
     /// - Parameters:
     ///   - lag: How many milliseconds ago this node surely had all of a partition.
     ///   - ask: Calls back once it has what was committed before the call, or with false.
-    ///   - milliseconds: of a clock that only goes forward.
     package init(
         _ limits: ContactLimits,
         lag: @escaping @Sendable (PartitionID) -> UInt64,
         ask: @escaping @Sendable (PartitionID, @escaping @Sendable (Bool) -> Void) -> Void,
-        milliseconds: @escaping @Sendable () -> UInt64,
+        now: @escaping @Sendable () -> MonotonicTime,
         schedule: @escaping Schedule
     ) {
         self.limits = limits
         self.lag = lag
         self.ask = ask
-        self.milliseconds = milliseconds
+        self.now = now
         self.schedule = schedule
     }
 
@@ -54,12 +53,12 @@ package final class RememberedTokens: Sendable {
     package func isLost(_ partition: PartitionID) -> Bool {
         let lag = lag(partition)
         guard lag > limits.lostMilliseconds else { return false }
-        return update(partition) { [now = milliseconds()] in $0.isLost(lag: lag, now: now) }
+        return update(partition) { [now = now()] in $0.isLost(lag: lag, now: now) }
     }
 
     /// Calls back at once, or when the leader was heard, or after a second without it.
     package func confirm(_ partition: PartitionID, _ waiter: @escaping Waiter) {
-        let began = milliseconds()
+        let began = now()
         let lag = lag(partition)
         switch update(partition, { $0.check(waiter, lag: lag, now: began) }) {
         case .holds: waiter(true)
@@ -75,9 +74,9 @@ package final class RememberedTokens: Sendable {
         }
     }
 
-    private func end(_ partition: PartitionID, _ began: UInt64, isAnswered: Bool) {
+    private func end(_ partition: PartitionID, _ began: MonotonicTime, isAnswered: Bool) {
         let lag = lag(partition)
-        let (waiters, holds) = update(partition) { [now = milliseconds()] in
+        let (waiters, holds) = update(partition) { [now = now()] in
             $0.end(began, isAnswered: isAnswered, lag: lag, now: now)
         }
         for waiter in waiters { waiter(holds) }

@@ -16,8 +16,8 @@ package struct RenewableTokens: Sendable {
         package let partition: PartitionID
         package let secret: [UInt8]
         package let renewal: UInt64
-        /// Milliseconds since 1970; 0 for never.
-        package let endsAt: UInt64
+        /// `.zero` if the token never expires.
+        package let endsAt: WallTime
         /// What is stored of the secret.
         package let mac: [UInt8]
         /// Names this very token.
@@ -44,13 +44,13 @@ package struct RenewableTokens: Sendable {
         _ partition: PartitionID,
         secret: [UInt8],
         renewal: UInt64,
-        endsAt: UInt64
+        endsAt: WallTime
     ) -> String {
         precondition(secret.count == AccessToken.secretCount, "the secret of a login has 32 bytes")
         var writer = ByteWriter(reserving: kind.bytesCount)
         writer.raw(secret)
         writer.u64(renewal)
-        writer.u64(endsAt)
+        writer.u64(endsAt.milliseconds)
         writer.raw(seal(writer.bytes, kind, partition).prefix(Self.sealCount))
         return AccessToken.mint(kind, partition, secret: writer.bytes)
     }
@@ -76,7 +76,7 @@ package struct RenewableTokens: Sendable {
             partition: partition,
             secret: Array(secret),
             renewal: renewal,
-            endsAt: endsAt,
+            endsAt: WallTime(milliseconds: endsAt),
             mac: mac(of: Array(secret)),
             digest: Digest(seal)
         )

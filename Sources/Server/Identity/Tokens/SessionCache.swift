@@ -1,11 +1,12 @@
 package import Encryption
+package import MatrixModel
 package import Primitives
 import Synchronization
 
 /// Who a request comes from.
 package struct Session: Sendable, Hashable {
-    package let userID: String
-    package let deviceID: String
+    package let userID: UserID
+    package let deviceID: DeviceID
     /// The user's key: what they send is sealed under it.
     package let keyID: UInt64
     /// The account's partition.
@@ -14,8 +15,8 @@ package struct Session: Sendable, Hashable {
     package let isLocked: Bool
 
     package init(
-        userID: String,
-        deviceID: String,
+        userID: UserID,
+        deviceID: DeviceID,
         keyID: UInt64,
         partition: PartitionID,
         isLocked: Bool = false
@@ -36,14 +37,14 @@ package struct Session: Sendable, Hashable {
 package final class SessionCache: Sendable {
     private struct Generation: Sendable {
         var sessions: [Digest: Session] = [:]
-        var byUser: [String: [Digest]] = [:]
+        var byUser: [UserID: [Digest]] = [:]
 
         mutating func insert(_ mac: Digest, _ session: Session) {
             guard sessions.updateValue(session, forKey: mac) == nil else { return }
             byUser[session.userID, default: []].append(mac)
         }
 
-        mutating func remove(_ user: String, _ matches: (Session) -> Bool) {
+        mutating func remove(_ user: UserID, _ matches: (Session) -> Bool) {
             guard let macs = byUser.removeValue(forKey: user) else { return }
             let kept = macs.filter { mac in
                 guard let session = sessions[mac] else { return false }
@@ -96,11 +97,11 @@ package final class SessionCache: Sendable {
     }
 
     /// - Parameter devices: Nil for all of the user's.
-    package func remove(_ user: String, devices: [String]?) {
+    package func remove(_ user: UserID, devices: [DeviceID]?) {
         remove(user) { devices?.contains($0.deviceID) ?? true }
     }
 
-    private func remove(_ user: String, _ matches: (Session) -> Bool) {
+    private func remove(_ user: UserID, _ matches: (Session) -> Bool) {
         state.withLock { state in
             state.generation += 1
             state.young.remove(user, matches)

@@ -1,5 +1,6 @@
 import CLDAP
 import Glibc
+import Primitives
 import Threads
 
 /// One person, or whatever else the directory knows.
@@ -7,7 +8,7 @@ struct LDAPEntry: Sendable {
     /// Where it is in the tree, as the directory writes it.
     let place: String
     /// Values by the names that were asked for.
-    let values: [String: [[UInt8]]]
+    let values: [ByteString: [[UInt8]]]
 }
 
 /// A conversation with a directory. Blocks; one thread at a time.
@@ -20,8 +21,7 @@ final class LDAPConnection: @unchecked Sendable {
     private let socket: LDAPSocket
     private let alarms: Alarms
     private let settings: LDAPSettings
-    /// On the monotonic clock, in milliseconds.
-    private(set) var usedAt = monotonicMilliseconds()
+    private(set) var usedAt = MonotonicTime.now
 
     /// More than any person has to say.
     private static let answerBytesMax = 1 << 20
@@ -32,7 +32,7 @@ final class LDAPConnection: @unchecked Sendable {
         _ settings: LDAPSettings,
         _ alarms: Alarms
     ) throws(LDAPFailure) {
-        let deadline = monotonicMilliseconds() + settings.answerMilliseconds
+        let deadline = MonotonicTime.now.adding(milliseconds: settings.answerMilliseconds)
         let (speak, socket) = try LDAPSocket.connect(to: address, until: deadline)
         var handle: OpaquePointer?
         let authorities = settings.isPlain ? nil : settings.authorityFile
@@ -139,11 +139,12 @@ final class LDAPConnection: @unchecked Sendable {
     private func read(_ entry: OpaquePointer) -> LDAPEntry {
         let place = ldap_get_dn(handle, entry)
         defer { ldap_memfree(place) }
-        var values: [String: [[UInt8]]] = [:]
+        var values: [ByteString: [[UInt8]]] = [:]
         for name in settings.attributes {
             guard let found = ldap_get_values_len(handle, entry, name) else { continue }
             defer { ldap_value_free_len(found) }
-            values[name] = (0..<Int(ldap_count_values_len(found))).compactMap { position in
+            values[ByteString(name)] = (0..<Int(ldap_count_values_len(found))).compactMap {
+                position in
                 found[position].map { value in
                     Array(
                         UnsafeRawBufferPointer(
@@ -163,7 +164,7 @@ final class LDAPConnection: @unchecked Sendable {
         let cancel = alarms.schedule(afterMilliseconds: milliseconds) { [socket] in socket.cut() }
         defer {
             cancel()
-            usedAt = monotonicMilliseconds()
+            usedAt = MonotonicTime.now
         }
         return body()
     }

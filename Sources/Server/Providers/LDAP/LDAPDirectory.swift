@@ -1,3 +1,4 @@
+package import Primitives
 import Synchronization
 import Threads
 
@@ -19,8 +20,7 @@ package final class LDAPDirectory: Sendable {
 
     private struct Outage {
         var failure: LDAPFailure
-        /// On the monotonic clock, in milliseconds.
-        var until: UInt64
+        var until: MonotonicTime
     }
 
     private let settings: LDAPSettings
@@ -113,10 +113,10 @@ package final class LDAPDirectory: Sendable {
     // MARK: Looking after accounts
 
     /// Who of these people does not pass the filter any more: all of them are asked for, or it fails.
-    package func missing(among subjects: [String]) async throws(LDAPFailure) -> Set<String> {
+    package func missing(among subjects: [String]) async throws(LDAPFailure) -> Set<ByteString> {
         try await run { [self] () throws(LDAPFailure) in
             try checkSight()
-            var missing = Set(subjects)
+            var missing = Set(subjects.map { ByteString($0) })
             for start in stride(from: 0, to: subjects.count, by: Self.questionMax) {
                 let some = subjects[start..<min(start + Self.questionMax, subjects.count)]
                 missing.subtract(try present(among: some))
@@ -144,7 +144,8 @@ package final class LDAPDirectory: Sendable {
         guard person(first) != nil else { throw LDAPFailure(.noIdentifier) }
     }
 
-    private func present(among subjects: ArraySlice<String>) throws(LDAPFailure) -> Set<String> {
+    private func present(among subjects: ArraySlice<String>) throws(LDAPFailure) -> Set<ByteString>
+    {
         let wanted = subjects.compactMap { LDAPIdentifier.value(of: $0, in: settings.idAttribute) }
             .map { LDAPFilter.equals(settings.idAttribute, $0) }
         guard !wanted.isEmpty else { return [] }
@@ -156,14 +157,16 @@ package final class LDAPDirectory: Sendable {
                 withinMilliseconds: Self.longMilliseconds
             )
         }
-        return Set(found.compactMap { person($0)?.subject })
+        return Set(found.compactMap { person($0).map { ByteString($0.subject) } })
     }
 
     private func person(_ entry: LDAPEntry) -> ForeignPerson? {
         func text(_ attribute: String) -> String? {
-            entry.values[attribute]?.first.flatMap { String(validating: $0, as: UTF8.self) }
+            entry.values[ByteString(attribute)]?.first.flatMap {
+                String(validating: $0, as: UTF8.self)
+            }
         }
-        guard let id = entry.values[settings.idAttribute]?.first,
+        guard let id = entry.values[ByteString(settings.idAttribute)]?.first,
             let subject = LDAPIdentifier.text(of: id, in: settings.idAttribute)
         else { return nil }
         return ForeignPerson(
@@ -191,7 +194,7 @@ package final class LDAPDirectory: Sendable {
     /// Why nobody is asked at the moment. Those who wait for a thread are spared the wait for the directory.
     private var currentOutage: LDAPFailure? {
         outage.withLock { outage in
-            outage.flatMap { monotonicMilliseconds() < $0.until ? $0.failure : nil }
+            outage.flatMap { MonotonicTime.now < $0.until ? $0.failure : nil }
         }
     }
 
@@ -214,7 +217,7 @@ package final class LDAPDirectory: Sendable {
             return try ask(new, use, body)
         } catch {
             if error.isOutage {
-                let until = monotonicMilliseconds() + settings.outageMilliseconds
+                let until = MonotonicTime.now.adding(milliseconds: settings.outageMilliseconds)
                 outage.withLock { $0 = Outage(failure: error, until: until) }
             }
             throw error
@@ -257,10 +260,12 @@ package final class LDAPDirectory: Sendable {
     }
 
     private func take(_ use: Use) -> LDAPConnection? {
-        let now = monotonicMilliseconds()
+        let now = MonotonicTime.now
         // The last one rested least. Those that rested too long end outside the lock.
         let rested = idle.withLock { idle -> [LDAPConnection]? in
-            guard let last = idle[use]?.last, last.usedAt + settings.idleMilliseconds < now else {
+            guard let last = idle[use]?.last,
+                last.usedAt.adding(milliseconds: settings.idleMilliseconds) < now
+            else {
                 return nil
             }
             return idle.removeValue(forKey: use)

@@ -1,4 +1,5 @@
 import Glibc
+import Primitives
 import Synchronization
 import Threads
 
@@ -11,7 +12,7 @@ final class LDAPSocket: Sendable {
     /// Connects, blocking. `speak` is the socket for libldap, which closes it.
     static func connect(
         to address: LDAPAddress,
-        until deadline: UInt64
+        until deadline: MonotonicTime
     ) throws(LDAPFailure) -> (speak: Int32, socket: LDAPSocket) {
         var hints = addrinfo()
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
@@ -26,9 +27,9 @@ final class LDAPSocket: Sendable {
         var problem = ""
         for (tried, place) in places.enumerated() {
             // One where nobody answers leaves time for the others.
-            let now = monotonicMilliseconds()
-            let share = (max(deadline, now) - now) / UInt64(places.count - tried)
-            if let speak = open(place.pointee, until: now + share, &problem) {
+            let now = MonotonicTime.now
+            let share = deadline.milliseconds(since: now) / UInt64(places.count - tried)
+            if let speak = open(place.pointee, until: now.adding(milliseconds: share), &problem) {
                 let hold = fcntl(speak, F_DUPFD_CLOEXEC, 0)
                 guard hold >= 0 else {
                     close(speak)
@@ -54,7 +55,7 @@ final class LDAPSocket: Sendable {
 
     private static func open(
         _ place: addrinfo,
-        until deadline: UInt64,
+        until deadline: MonotonicTime,
         _ problem: inout String
     ) -> Int32? {
         let kind = place.ai_socktype | Int32(SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue)
@@ -65,9 +66,8 @@ final class LDAPSocket: Sendable {
         }
         var error = code(of: Glibc.connect(descriptor, place.ai_addr, place.ai_addrlen))
         if error == EINPROGRESS {
-            let now = monotonicMilliseconds()
             var waiting = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
-            let count = poll(&waiting, 1, Int32(deadline > now ? deadline - now : 0))
+            let count = poll(&waiting, 1, Int32(deadline.milliseconds(since: .now)))
             var size = socklen_t(MemoryLayout<Int32>.size)
             error = count > 0 ? 0 : ETIMEDOUT
             if count > 0 { getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &error, &size) }

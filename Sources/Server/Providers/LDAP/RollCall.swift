@@ -1,12 +1,15 @@
+package import MatrixModel
+package import Primitives
+
 /// What it means for people's accounts who of them the directory still knows.
 package struct RollCall: Sendable, Equatable {
     package struct Member: Sendable, Equatable {
-        package var userID: String
+        package var userID: UserID
         /// What the directory knows them by: who has two accounts there is let in by either.
         package var subjects: [String]
         /// Locked since the directory did not know them.
         package var isLocked: Bool
-        package init(userID: String, subjects: [String], isLocked: Bool) {
+        package init(userID: UserID, subjects: [String], isLocked: Bool) {
             self.userID = userID
             self.subjects = subjects
             self.isLocked = isLocked
@@ -14,9 +17,9 @@ package struct RollCall: Sendable, Equatable {
     }
 
     /// To be locked.
-    package private(set) var missing: [String] = []
+    package private(set) var missing: [UserID] = []
     /// To be unlocked.
-    package private(set) var returned: [String] = []
+    package private(set) var returned: [UserID] = []
     /// Of all who could log in before.
     package private(set) var total = 0
 
@@ -25,10 +28,10 @@ package struct RollCall: Sendable, Equatable {
     private static let harmlessShare = 10
 
     /// - Parameter missing: whom of them the directory does not know, or lets in no more.
-    package init(of members: [Member], missing gone: Set<String>) {
+    package init(of members: [Member], missing gone: Set<ByteString>) {
         for member in members {
             if !member.isLocked { total += 1 }
-            switch (member.subjects.allSatisfy(gone.contains), member.isLocked) {
+            switch (member.subjects.allSatisfy { gone.contains(ByteString($0)) }, member.isLocked) {
             case (true, false): missing.append(member.userID)
             case (false, true): returned.append(member.userID)
             default: break

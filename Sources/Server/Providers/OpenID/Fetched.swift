@@ -1,3 +1,5 @@
+import Primitives
+
 /// Something of a provider's that this server needs again and again: fetched by the first who asks, for all who do.
 actor Fetched<Value: Sendable> {
     typealias Outcome = Result<Value, OpenIDFailure>
@@ -8,13 +10,12 @@ actor Fetched<Value: Sendable> {
     static var failedMilliseconds: UInt64 { 5_000 }
 
     private let fetch: @Sendable () async throws(OpenIDFailure) -> Value
-    /// Monotonic milliseconds.
-    private let now: @Sendable () -> UInt64
-    private var last: (outcome: Outcome, begun: UInt64)?
+    private let now: @Sendable () -> MonotonicTime
+    private var last: (outcome: Outcome, begun: MonotonicTime)?
     private var underWay: Task<Outcome, Never>?
 
     init(
-        now: @escaping @Sendable () -> UInt64,
+        now: @escaping @Sendable () -> MonotonicTime,
         by fetch: @escaping @Sendable () async throws(OpenIDFailure) -> Value
     ) {
         self.fetch = fetch
@@ -27,8 +28,9 @@ actor Fetched<Value: Sendable> {
         let begun = now()
         if let last {
             switch last.outcome {
-            case .success(let value) where begun - last.begun < age: return value
-            case .failure(let failure) where begun - last.begun < Self.failedMilliseconds:
+            case .success(let value) where begun.milliseconds(since: last.begun) < age: return value
+            case .failure(let failure)
+            where begun.milliseconds(since: last.begun) < Self.failedMilliseconds:
                 throw failure
             default: break
             }

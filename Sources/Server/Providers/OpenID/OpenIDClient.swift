@@ -1,17 +1,15 @@
 package import Egress
 import Encryption
 import MatrixModel
-import Primitives
+package import Primitives
 import Threads
 
 /// Talks with one provider (OpenID Connect Core 1.0, authorization code flow). It keeps what the provider publishes,
 /// and nothing of anybody's login.
 package final class OpenIDClient: Sendable {
     package struct Clocks: Sendable {
-        /// Milliseconds since 1970.
-        package var wall: @Sendable () -> UInt64 = { wallMilliseconds() }
-        /// In milliseconds.
-        package var monotonic: @Sendable () -> UInt64 = { monotonicMilliseconds() }
+        package var wall: @Sendable () -> WallTime = { .now }
+        package var monotonic: @Sendable () -> MonotonicTime = { .now }
         package init() {}
     }
 
@@ -50,7 +48,7 @@ package final class OpenIDClient: Sendable {
         }
     }
 
-    private var seconds: Double { Double(clocks.wall()) / 1_000 }
+    private var seconds: Double { Double(clocks.wall().milliseconds) / 1_000 }
 
     // MARK: Logging in
 

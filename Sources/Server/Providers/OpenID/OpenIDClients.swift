@@ -1,4 +1,5 @@
 import Egress
+package import Primitives
 
 /// All providers that the configuration names.
 package final class OpenIDClients: Sendable {
@@ -12,8 +13,7 @@ package final class OpenIDClients: Sendable {
     /// Some publish many keys.
     private static let answerBytesMax = 1 << 20
 
-    /// - Parameter time: milliseconds since 1970.
-    package init(_ providers: [OpenIDProvider], time: @escaping @Sendable () -> UInt64) {
+    package init(_ providers: [OpenIDProvider], time: @escaping @Sendable () -> WallTime) {
         self.providers = providers
         var settings = EgressClient.Settings()
         settings.timeoutMilliseconds = Self.timeoutMilliseconds

@@ -9,14 +9,13 @@ package struct OpenIDLogin: Sendable, Hashable {
 
     /// Whose answer it waits for. Another one's is refused, also where a provider does not say who it is.
     package let provider: String
-    /// Milliseconds since 1970.
-    package let beganAt: UInt64
+    package let beganAt: WallTime
     /// They are to log in there once more, whoever they are already.
     package let isAnew: Bool
     private let secret: [UInt8]
 
     /// - Parameter secret: fresh random bytes.
-    package init(at provider: String, isAnew: Bool = false, now: UInt64, secret: [UInt8]) {
+    package init(at provider: String, isAnew: Bool = false, now: WallTime, secret: [UInt8]) {
         precondition(secret.count == Self.secretCount, "a login's secret has 32 bytes")
         self.provider = provider
         self.isAnew = isAnew
@@ -26,14 +25,14 @@ package struct OpenIDLogin: Sendable, Hashable {
 
     package func encode(into writer: inout ByteWriter) {
         writer.string(provider)
-        writer.u64(beganAt)
+        writer.u64(beganAt.milliseconds)
         writer.bool(isAnew)
         writer.raw(secret)
     }
 
     package init(from reader: inout ByteReader) throws {
         provider = try reader.string()
-        beganAt = try reader.u64()
+        beganAt = WallTime(milliseconds: try reader.u64())
         isAnew = try reader.bool()
         secret = Array(try reader.raw(Self.secretCount))
     }

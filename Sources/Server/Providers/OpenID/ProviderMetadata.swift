@@ -1,5 +1,6 @@
 import Egress
 import MatrixModel
+import Primitives
 
 /// What a provider says of itself (OpenID Connect Discovery 1.0).
 struct ProviderMetadata: Sendable {

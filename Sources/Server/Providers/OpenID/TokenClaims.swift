@@ -1,4 +1,5 @@
 package import MatrixModel
+import Primitives
 
 /// What a provider's signed token claims, and whether that counts for this server.
 package struct TokenClaims: Sendable {
@@ -52,7 +53,7 @@ package struct TokenClaims: Sendable {
         guard values["nonce"]?.string?.sameBytes(as: login.nonce) == true else { throw .nonce }
         if login.isAnew {
             guard let time = seconds("auth_time"),
-                time >= Double(login.beganAt) / 1_000 - Self.skewSeconds
+                time >= Double(login.beganAt.milliseconds) / 1_000 - Self.skewSeconds
             else { throw .stale }
         }
     }

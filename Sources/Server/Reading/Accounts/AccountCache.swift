@@ -22,9 +22,9 @@ final class AccountCache: Sendable {
 
     /// What others know of the account's devices, and what waits for them.
     struct Devices: Sendable {
-        let tallies: [String: DeviceTallyRow]
+        let tallies: [DeviceID: DeviceTallyRow]
         /// Whose keys there is a reason to look at again, by the log index that gave it.
-        let news: [String: LogIndex]
+        let news: [UserID: LogIndex]
     }
 
     /// Read at a log index of the account's partition.
@@ -45,17 +45,17 @@ final class AccountCache: Sendable {
         /// The rules are the server's own.
         let areDefaults: Bool
         /// Users whose messages and invitations are not wanted (`m.ignored_user_list`).
-        let ignored: Set<String>
+        let ignored: Set<UserID>
     }
 
-    private let kept: Mutex<RecentEntries<String, Account>>
+    private let kept: Mutex<RecentEntries<UserID, Account>>
 
     init(max: Int) { kept = Mutex(RecentEntries(max: max)) }
 
     /// An account whose parts are as they were or, where they changed, read again.
     /// - Parameter index: of the account's partition, up to which these reads are good.
     func account(
-        _ userID: String,
+        _ userID: UserID,
         _ floors: AccountFloors,
         at index: LogIndex,
         standings: () throws -> RoomStandings,

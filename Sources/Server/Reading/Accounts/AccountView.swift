@@ -18,23 +18,22 @@ package struct Stored<Value: Sendable>: Sendable {
 
 /// One account in one view: its rows, and what its key has sealed.
 package struct AccountView: Sendable {
-    package let userID: String
+    package let userID: UserID
     private let row: AccountRow
     private let view: ReadView
 
-    init(_ userID: String, _ row: AccountRow, _ view: ReadView) {
+    init(_ userID: UserID, _ row: AccountRow, _ view: ReadView) {
         self.userID = userID
         self.row = row
         self.view = view
     }
 
     package var keyID: UInt64 { row.keyID }
-    /// Milliseconds since 1970.
-    package var createdAt: UInt64 { row.createdAt }
+    package var createdAt: WallTime { row.createdAt }
     package var isAdministrator: Bool { row.isAdministrator }
     package var isDeactivated: Bool { row.isDeactivated }
     /// Nobody's: it speaks for the server.
-    package var isSpeaker: Bool { UserID(trusted: userID).isSpeaker }
+    package var isSpeaker: Bool { userID.isSpeaker }
 
     package var locks: AccountLocks { row.locks }
 
@@ -96,18 +95,18 @@ package struct AccountView: Sendable {
         try view.answering { try view.rooms(of: userID).count }
     }
 
-    /// An item of account data, a JSON object; `roomID` is empty for global ones.
+    /// An item of account data, a JSON object; `roomID` is nil for global ones.
     package func accountData(
-        _ type: String,
-        in roomID: String = ""
+        _ type: ByteString,
+        in roomID: RoomID? = nil
     ) throws(MatrixError) -> [UInt8]? {
         try view.answering { try view.accountData(userID, roomID, type) }
     }
 
     /// The same, to be replaced by one that is made from it.
     package func storedAccountData(
-        _ type: String,
-        in roomID: String = ""
+        _ type: ByteString,
+        in roomID: RoomID? = nil
     ) throws(MatrixError) -> Stored<[UInt8]?> {
         try view.answering { try view.storedAccountData(userID, roomID, type) }
     }
@@ -130,19 +129,19 @@ package struct AccountView: Sendable {
         }
     }
 
-    package func roomsJoined() throws(MatrixError) -> [String] {
+    package func roomsJoined() throws(MatrixError) -> [RoomID] {
         try view.answering { try view.rooms(of: userID) }
     }
 
     // MARK: Devices
 
     package struct Device: Sendable {
-        package let id: String
+        package let id: DeviceID
         /// Nil for none, and for one that is erased.
         package let name: String?
     }
 
-    package func deviceIDs() throws(MatrixError) -> [String] {
+    package func deviceIDs() throws(MatrixError) -> [DeviceID] {
         try view.answering { try view.home(of: userID).devices(userID).map(\.deviceID) }
     }
 
@@ -153,13 +152,13 @@ package struct AccountView: Sendable {
         return devices
     }
 
-    package func device(_ id: String) throws(MatrixError) -> Device? {
+    package func device(_ id: DeviceID) throws(MatrixError) -> Device? {
         let row = try view.answering { try view.home(of: userID).device(userID, id) }
         guard let row else { return nil }
         return try device(id, row)
     }
 
-    private func device(_ id: String, _ row: DeviceRow) throws(MatrixError) -> Device {
+    private func device(_ id: DeviceID, _ row: DeviceRow) throws(MatrixError) -> Device {
         Device(id: id, name: try open(row.sealedName, .device(userID, id)))
     }
 

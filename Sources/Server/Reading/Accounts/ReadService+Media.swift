@@ -7,7 +7,7 @@ package import Primitives
 
 /// An uploaded file, with what opens it.
 package struct MediaView: Sendable {
-    package let userID: String
+    package let userID: UserID
     package let isQuarantined: Bool
     package let media: StoredMedia
     package let key: SecretKey
@@ -56,7 +56,7 @@ extension ReadService {
     }
 
     /// Whoever has uploaded something that is still there.
-    package func usersWithMedia(in partition: PartitionID) throws(MatrixError) -> [String] {
+    package func usersWithMedia(in partition: PartitionID) throws(MatrixError) -> [UserID] {
         try answering { try view().reader(partition).mediaTallies().map(\.name) }
     }
 
@@ -66,7 +66,7 @@ extension ReadService {
     }
 
     /// What a user has uploaded, as this node knows it.
-    package func mediaTally(of userID: String) throws(MatrixError) -> MediaTallyRow {
+    package func mediaTally(of userID: UserID) throws(MatrixError) -> MediaTallyRow {
         try answering { try view().home(of: userID).mediaTally(of: userID) }
     }
 }

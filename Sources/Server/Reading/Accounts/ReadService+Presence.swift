@@ -22,7 +22,7 @@ extension ReadView {
     /// `GET /presence/{userId}/status`, for themselves and those who share a room with them. Whoever shares none learns
     /// not even whether there is such a person.
     package func presence(
-        of userID: String,
+        of userID: UserID,
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {
         try answering {
@@ -38,7 +38,7 @@ extension ReadView {
             }
             let seen =
                 service.presence?.seen(userID)
-                ?? PresenceEvent(userID, .offline, activeAgo: nil, status: "")
+                ?? PresenceEvent(userID.raw, .offline, activeAgo: nil, status: "")
             var writer = JSONWriter()
             seen.writeContent(into: &writer)
             return writer.finish()
@@ -49,14 +49,16 @@ extension ReadView {
     private static var acquaintancesOfRoomMax: Int { 50 }
 
     /// Some of the people who share a room with somebody: of large rooms a few.
-    fileprivate func acquaintances(of userID: String) throws -> [String] {
-        var found: Set<String> = []
+    fileprivate func acquaintances(of userID: UserID) throws -> [UserID] {
+        var found: Set<UserID> = []
         for roomID in try rooms(of: userID) where found.count < Self.acquaintancesMax {
             guard let room = try rows(of: roomID) else { continue }
             var looked = 0
             try room.reader.states(of: room.room, type: "m.room.member") { member in
-                if Membership(ofContent: member.event.clear[...]) == .join {
-                    found.insert(member.event.stateKey ?? "")
+                if let key = member.event.stateKey,
+                    Membership(ofContent: member.event.clear[...]) == .join
+                {
+                    found.insert(UserID(trusted: key.raw))
                 }
                 looked += 1
                 return looked < Self.acquaintancesOfRoomMax
@@ -77,7 +79,7 @@ extension SyncFetch {
         guard let presence = view.service.presence, !wanted.isClosed,
             wanted.permits(type: "m.presence")
         else { return (since?.presence, false) }
-        var newRooms: [String] = []
+        var newRooms: [RoomID] = []
         for room in plan.rooms where since != nil {
             guard case .join(since: nil, _) = room.section else { continue }
             newRooms.append(account.standings[room.standing].roomID)
@@ -93,7 +95,8 @@ extension SyncFetch {
             }
         )
         let events = news.people.filter {
-            wanted.permits(sender: $0.userID) && !account.wishes.ignored.contains($0.userID)
+            let sender = UserID(trusted: $0.userID)
+            return wanted.permits(sender: sender) && !account.wishes.ignored.contains(sender)
         }
         body.add(presence: events.map(\.bytes), isNews: news.isNews)
         return (news.place, news.hasMore)

@@ -8,28 +8,28 @@ import Projections
 
 /// Whom an access token was given to.
 package struct TokenOwner: Sendable {
-    package let userID: String
-    package let deviceID: String
+    package let userID: UserID
+    package let deviceID: DeviceID
     /// The account's key.
     package let keyID: UInt64
     package let isLocked: Bool
     /// Of tokens that are renewed: the latest renewal whose tokens the client uses.
     package let renewal: UInt64
-    /// When it began to, in milliseconds since 1970.
-    package let renewedAt: UInt64
+    /// When it began to.
+    package let renewedAt: WallTime
 }
 
 extension ReadView {
     /// Nil where there is no such account.
-    package func account(_ userID: String) throws(MatrixError) -> AccountView? {
+    package func account(_ userID: UserID) throws(MatrixError) -> AccountView? {
         try answering {
             try home(of: userID).account(userID).map { AccountView(userID, $0, self) }
         }
     }
 
     /// Whose account somebody of another system has, by the name that the gateways give them.
-    package func foreignAccount(_ name: String) throws(MatrixError) -> String? {
-        try answering { try home(of: name).foreignAccount(name) }
+    package func foreignAccount(_ name: String) throws(MatrixError) -> UserID? {
+        try answering { try home(of: ByteString(name)).foreignAccount(name) }
     }
 
     /// Every account there is, by user ID.
@@ -62,7 +62,7 @@ extension ReadView {
     }
 
     /// Rooms that a user is in.
-    func rooms(of userID: String) throws -> [String] {
+    func rooms(of userID: UserID) throws -> [RoomID] {
         try home(of: userID).memberships(userID)
             .filter { $0.row.membership == Membership.join.word }.map(\.roomID)
     }
@@ -83,17 +83,17 @@ extension ReadView {
 
     // MARK: What is sealed
 
-    /// An item of account data; `roomID` is empty for global ones. Nil for none, and for what is
+    /// An item of account data; `roomID` is nil for global ones. Nil for none, and for what is
     /// erased.
-    func accountData(_ userID: String, _ roomID: String, _ type: String) throws -> [UInt8]? {
+    func accountData(_ userID: UserID, _ roomID: RoomID?, _ type: ByteString) throws -> [UInt8]? {
         try storedAccountData(userID, roomID, type).value
     }
 
     /// The same with the row that it is from.
     func storedAccountData(
-        _ userID: String,
-        _ roomID: String,
-        _ type: String
+        _ userID: UserID,
+        _ roomID: RoomID?,
+        _ type: ByteString
     ) throws -> Stored<[UInt8]?> {
         let row = try home(of: userID).accountData(userID, roomID, type)
         let content = try row.flatMap {
@@ -103,7 +103,7 @@ extension ReadView {
     }
 
     /// A stored filter, as it was given.
-    func filter(_ userID: String, _ id: String) throws -> [UInt8]? {
+    func filter(_ userID: UserID, _ id: String) throws -> [UInt8]? {
         guard let row = try home(of: userID).filter(userID, id) else { return nil }
         return try opener.open(row.sealed, for: .filter(userID, id))
     }

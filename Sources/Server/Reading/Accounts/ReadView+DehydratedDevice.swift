@@ -7,8 +7,8 @@ package import Sync
 extension ReadView {
     /// The device that nobody holds, with what wakes it up.
     package func dehydratedDevice(
-        of userID: String
-    ) throws(MatrixError) -> (id: String, data: [UInt8])? {
+        of userID: UserID
+    ) throws(MatrixError) -> (id: DeviceID, data: [UInt8])? {
         try answering {
             guard let row = try home(of: userID).dehydratedDevice(of: userID),
                 let data = try opener.open(row.sealedData, for: .dehydratedDevice(userID))
@@ -19,8 +19,8 @@ extension ReadView {
 
     /// What waits for a device behind a position, as many as a sync tells, and where the last one is.
     package func messages(
-        to deviceID: String,
-        of userID: String,
+        to deviceID: DeviceID,
+        of userID: UserID,
         after position: StreamPosition
     ) throws(MatrixError) -> (messages: [DeviceSection.Message], last: StreamPosition) {
         try answering {

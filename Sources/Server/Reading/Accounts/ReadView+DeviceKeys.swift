@@ -9,7 +9,7 @@ extension ReadView {
     /// What others need to encrypt for somebody, and to know that it is them.
     package struct PublicKeys: Sendable {
         /// By device.
-        package var devices: [(id: String, keys: JSONValue)] = []
+        package var devices: [(id: DeviceID, keys: JSONValue)] = []
         package var master: JSONValue?
         package var selfSigning: JSONValue?
         /// Only for the user themselves.
@@ -19,8 +19,8 @@ extension ReadView {
     /// Nil where there is no such account.
     /// - Parameter wanted: IDs of devices; none stands for all.
     package func publicKeys(
-        of userID: String,
-        _ wanted: [String],
+        of userID: UserID,
+        _ wanted: [DeviceID],
         for requester: Requester
     ) throws(MatrixError) -> PublicKeys? {
         guard let account = try account(userID) else { return nil }
@@ -32,14 +32,14 @@ extension ReadView {
                 signatures += try own.signatures(by: requester.userID, of: userID)
                     .map { (requester.userID, $0) }
             }
-            func signed(_ published: [UInt8], _ id: String?) throws -> JSONValue? {
+            func signed(_ published: [UInt8], _ id: ByteString?) throws -> JSONValue? {
                 guard !published.isEmpty else { return nil }
                 var object = try JSONValue(parsing: published, limits: .stored)
                 for (signer, signature) in signatures where signature.targetID == id {
                     var all = object["signatures"] ?? .object([])
-                    var own = all[signer] ?? .object([])
-                    own[signature.keyID] = .string(signature.signature)
-                    all[signer] = own
+                    var own = all[signer.raw] ?? .object([])
+                    own[signature.keyID.raw] = .string(signature.signature)
+                    all[signer.raw] = own
                     object["signatures"] = all
                 }
                 return object
@@ -48,7 +48,7 @@ extension ReadView {
             let wanted = Set(wanted)
             let devices = try home.publishedKeys(of: userID)
             for (id, published) in devices where wanted.isEmpty || wanted.contains(id) {
-                guard var keys = try signed(published, id) else { continue }
+                guard var keys = try signed(published, ByteString(id)) else { continue }
                 if let name = try account.device(id)?.name {
                     keys["unsigned"] = ["device_display_name": .string(name)]
                 }
@@ -65,12 +65,13 @@ extension ReadView {
         }
     }
 
-    package func crossSigningKeys(of userID: String) throws(MatrixError) -> CrossSigningKeys? {
+    package func crossSigningKeys(of userID: UserID) throws(MatrixError) -> CrossSigningKeys? {
         try answering { try home(of: userID).crossSigningKeys(of: userID) }
     }
 
     /// A device's identity keys as it signed them.
-    package func deviceKeys(of userID: String, _ deviceID: String) throws(MatrixError) -> [UInt8]? {
+    package func deviceKeys(of userID: UserID, _ deviceID: DeviceID) throws(MatrixError) -> [UInt8]?
+    {
         try answering { try home(of: userID).deviceKeys(userID, deviceID)?.published }
     }
 
@@ -97,7 +98,7 @@ extension ReadView {
             let isKnown = from.incarnation == settings.incarnation
             let known = isKnown ? from.account : .zero
             var lists = DeviceLists()
-            var rooms: Set<String> = []
+            var rooms: Set<RoomID> = []
             for (roomID, row) in try home(of: user).memberships(user) {
                 guard let room = try rows(of: roomID) else { continue }
                 let until = to[row.roomPartition] ?? applied(row.roomPartition)

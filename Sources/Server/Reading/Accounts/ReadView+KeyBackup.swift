@@ -7,7 +7,7 @@ extension ReadView {
 
     /// The newest one where no version is named; nil where there is none.
     package func keyBackup(
-        of userID: String,
+        of userID: UserID,
         _ version: UInt64?
     ) throws(MatrixError) -> KeyBackup? {
         try answering {
@@ -20,9 +20,9 @@ extension ReadView {
     /// Writes keys of a backup as clients uploaded them, those of one room or of all, by room. They may be
     /// tens of thousands: this writes some of those behind `last`, and returns where to go on, if at all.
     package func backedUpKeys(
-        of userID: String,
+        of userID: UserID,
         _ version: UInt64,
-        in room: String?,
+        in room: RoomID?,
         after last: BackedUpKeyID?,
         _ body: (BackedUpKeyID, _ key: [UInt8]) -> Void
     ) throws(MatrixError) -> BackedUpKeyID? {
@@ -43,7 +43,7 @@ extension ReadView {
     private static let keysAtOnce = 250
 
     package func backedUpKey(
-        of userID: String,
+        of userID: UserID,
         _ version: UInt64,
         _ id: BackedUpKeyID
     ) throws(MatrixError) -> [UInt8]? {
@@ -55,9 +55,9 @@ extension ReadView {
 
     /// So many IDs of keys, for who deletes them.
     package func backedUpKeyIDs(
-        of userID: String,
+        of userID: UserID,
         _ version: UInt64,
-        in room: String?,
+        in room: RoomID?,
         after last: BackedUpKeyID?,
         limit: Int
     ) throws(MatrixError) -> [BackedUpKeyID] {
@@ -74,7 +74,7 @@ extension ReadView {
     private func written(
         _ row: BackedUpKeyRow,
         _ id: BackedUpKeyID,
-        _ userID: String
+        _ userID: UserID
     ) throws -> [UInt8]? {
         guard let data = try opener.open(row.data, for: .backedUpKey(userID, id)) else {
             return nil

@@ -8,25 +8,26 @@ import Synchronization
 
 /// Somebody as the user directory shows them.
 struct Person: Sendable {
-    let userID: String
+    let userID: UserID
     let profile: Profile
     /// What a search looks at, in small letters.
     let name: String
     let localpart: String
 
-    init(_ userID: String, _ profile: Profile) {
+    init(_ userID: UserID, _ profile: Profile) {
         self.userID = userID
         self.profile = profile
         name = profile.displayName?.lowercased() ?? ""
-        localpart = userID.dropFirst().prefix { $0 != ":" }.lowercased()
+        localpart = userID.raw.dropFirst().prefix { $0 != ":" }.lowercased()
     }
 
     /// How well a term fits, 0 for best; nil where it does not.
     func rank(of term: String) -> Int? {
-        if localpart == term || name == term || userID == term { return 0 }
+        if localpart == term || name == term || ByteString(userID) == ByteString(term) { return 0 }
         if localpart.hasPrefix(term) || name.hasPrefix(term) { return 1 }
         if name.contains(" " + term) { return 2 }
-        return localpart.contains(term) || name.contains(term) || userID.hasPrefix(term) ? 3 : nil
+        return localpart.contains(term) || name.contains(term) || userID.raw.hasPrefix(term)
+            ? 3 : nil
     }
 }
 
@@ -35,20 +36,22 @@ struct Person: Sendable {
 final class PeopleCache: Sendable {
     private struct Known {
         var people: [Person] = []
-        /// Milliseconds since 1970.
-        var validUntil: UInt64 = 0
+        var validUntil = WallTime.zero
     }
 
     private let known = Mutex(Known())
 
-    func people(now: () -> UInt64, _ read: () throws -> [Person]) rethrows -> [Person] {
+    func people(now: () -> WallTime, _ read: () throws -> [Person]) rethrows -> [Person] {
         let begun = now()
         let kept = known.withLock { $0.validUntil > begun ? $0.people : nil }
         if let kept { return kept }
         let people = try read()
         let ended = max(now(), begun)
         known.withLock {
-            $0 = Known(people: people, validUntil: ended + 100 * (ended - begun))
+            $0 = Known(
+                people: people,
+                validUntil: ended.adding(milliseconds: 100 * ended.milliseconds(since: begun))
+            )
         }
         return people
     }
@@ -74,8 +77,9 @@ extension ReadView {
                     .map { Person($0.userID, try $0.profile()) }
             }
             // Who came since is found by their whole name.
-            let exact = term.hasPrefix("@") ? term : "@\(term):\(settings.serverName)"
-            if !all.contains(where: { $0.userID == exact }), let account = try account(exact),
+            let name = term.hasPrefix("@") ? term : "@\(term):\(settings.serverName)"
+            if let exact = UserID(name), !all.contains(where: { $0.userID == exact }),
+                let account = try account(exact),
                 !account.isDeactivated
             {
                 all.append(Person(exact, try account.profile()))
@@ -105,7 +109,7 @@ extension ReadView {
 
     /// `GET /mutual_rooms`: rooms that both are in.
     package func mutualRooms(
-        with userID: String,
+        with userID: UserID,
         from: String?,
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {

@@ -1,4 +1,5 @@
 package import Homeserver
+package import MatrixModel
 import MultiRaft
 import Primitives
 import Projections
@@ -8,10 +9,10 @@ import Synchronization
 /// rows behind the read barrier instead.
 package final class RoleBook: Sendable {
     private struct Known {
-        var given: [String: Role] = [:]
-        var founders: Set<String> = []
+        var given: [UserID: Role] = [:]
+        var founders: Set<UserID> = []
 
-        func role(of user: String) -> Role {
+        func role(of user: UserID) -> Role {
             Role(given: given[user], isFounder: founders.contains(user))
         }
     }
@@ -41,10 +42,10 @@ package final class RoleBook: Sendable {
         }
     }
 
-    package func role(of user: String) -> Role { known.withLock { $0.role(of: user) } }
+    package func role(of user: UserID) -> Role { known.withLock { $0.role(of: user) } }
 
     /// Sorted; closed accounts are among them. Plain people are not known here.
-    package func users(where isWanted: (Role) -> Bool) -> [String] {
+    package func users(where isWanted: (Role) -> Bool) -> [UserID] {
         let known = known.withLock { $0 }
         return known.founders.union(known.given.keys).filter { isWanted(known.role(of: $0)) }
             .sorted()
@@ -55,7 +56,7 @@ package final class RoleBook: Sendable {
 package struct AccessView: Sendable {
     fileprivate let rows: StateReader
 
-    package func roleRow(of user: String) throws -> RoleRow { try rows.roleRow(of: user) }
+    package func roleRow(of user: UserID) throws -> RoleRow { try rows.roleRow(of: user) }
     package func erasures() throws -> [(id: String, row: ErasureRow)] { try rows.erasures() }
 }
 

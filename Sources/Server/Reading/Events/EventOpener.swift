@@ -1,6 +1,6 @@
 import Encryption
 package import Homeserver
-import MatrixModel
+package import MatrixModel
 import Primitives
 import Synchronization
 
@@ -51,12 +51,12 @@ package final class EventOpener: Sendable {
     }
 
     /// Whether an event can be read: false where a key of it was destroyed. Throws where it does not open.
-    package func opens(_ event: StoredEvent, in roomID: String) throws -> Bool {
+    package func opens(_ event: StoredEvent, in roomID: RoomID) throws -> Bool {
         try !open(EventRow(event), roomID: roomID, version: nil).isErased
     }
 
     /// The content as clients see it.
-    func open(_ row: EventRow, roomID: String, version: RoomVersion?) throws -> Opened {
+    func open(_ row: EventRow, roomID: RoomID, version: RoomVersion?) throws -> Opened {
         if row.redactedBy != nil || row.senderSealed.isEmpty && row.subjectSealed.isEmpty {
             return Opened(content: Array(row.clear), isErased: false)
         }
@@ -79,7 +79,7 @@ package final class EventOpener: Sendable {
     func rest(of row: EventRow, version: RoomVersion?) throws -> [UInt8] {
         // Without its create event nobody could tell what kind of room this is.
         if row.type == "m.room.create" { return Array(row.clear) }
-        return try version?.redactedContent(type: row.type, content: Array(row.clear))
+        return try version?.redactedContent(type: row.type.raw, content: Array(row.clear))
             ?? ContentParts.emptyObject
     }
 
@@ -87,21 +87,21 @@ package final class EventOpener: Sendable {
     private func part(
         _ sealed: ArraySlice<UInt8>,
         of row: EventRow,
-        _ roomID: String
+        _ roomID: RoomID
     ) throws -> [UInt8]? {
         if sealed.isEmpty { return [] }
         let header = try SealedHeader(of: sealed)
         guard let key = try contentKey(header) else { return nil }
         let binding = ContentBinding(
-            room: roomID,
-            event: row.eventID,
-            type: row.type,
+            room: roomID.raw,
+            event: row.eventID.raw,
+            type: row.type.raw,
             schema: header.schema
         )
         do throws(SealError) {
             return try ContentSealer.open(sealed, for: binding, with: key)
         } catch {
-            throw ReadFailure.doesNotOpen(row.eventID)
+            throw ReadFailure.doesNotOpen(row.eventID.raw)
         }
     }
 

@@ -34,9 +34,9 @@ package final class EventRenderer: Sendable {
         _ bytes: UnsafeRawBufferPointer,
         at position: StreamPosition,
         in partition: PartitionID,
-        roomID: String,
+        roomID: RoomID,
         version: RoomVersion?,
-        thread: (Relation) throws -> String?
+        thread: (Relation) throws -> EventID?
     ) throws -> RenderedEvent {
         let key = EventCache.Key(partition: partition.raw, position: position.raw)
         if let known = cache.find(key, rowBytes: bytes.count) { return known }
@@ -57,9 +57,9 @@ package final class EventRenderer: Sendable {
     func render(
         _ row: EventRow,
         at position: StreamPosition,
-        roomID: String,
+        roomID: RoomID,
         version: RoomVersion?,
-        threadRoot: String? = nil
+        threadRoot: EventID? = nil
     ) throws -> RenderedEvent {
         let opened = try open(row, roomID: roomID, version: version)
         return RenderedEvent(
@@ -84,7 +84,7 @@ package final class EventRenderer: Sendable {
     /// would wait for ever.
     private func open(
         _ row: EventRow,
-        roomID: String,
+        roomID: RoomID,
         version: RoomVersion?
     ) throws -> EventOpener.Opened {
         do {

@@ -8,29 +8,28 @@ import Sync
 
 /// Somebody whom events may notify, and what they want to hear.
 package struct PushReader: Sendable {
-    package let userID: String
+    package let userID: UserID
     let wishes: AccountCache.Wishes
 }
 
 /// One event that notifies one user. It may wait for days, so it holds nothing that a key has opened of the event.
 package struct PushNotice: Sendable {
-    package let userID: String
-    package let roomID: String
+    package let userID: UserID
+    package let roomID: RoomID
     /// The room's.
     package let partition: PartitionID
     package let position: StreamPosition
-    package let eventID: String
-    package let type: String
-    package let sender: String
-    /// Milliseconds since 1970.
-    package let timestamp: UInt64
+    package let eventID: EventID
+    package let type: ByteString
+    package let sender: UserID
+    package let timestamp: WallTime
     package let tweaks: [JSONValue.Member]
     package let highlights: Bool
     /// The user is invited by it.
     package let isInvitation: Bool
-    let thread: String?
+    let thread: EventID?
 
-    init(_ event: RenderedEvent, _ outcome: PushOutcome, to userID: String, in rows: RoomRows) {
+    init(_ event: RenderedEvent, _ outcome: PushOutcome, to userID: UserID, in rows: RoomRows) {
         self.userID = userID
         roomID = rows.roomID
         partition = rows.reader.partition
@@ -41,33 +40,35 @@ package struct PushNotice: Sendable {
         timestamp = event.timestamp
         tweaks = outcome.tweaks
         highlights = outcome.highlights
-        isInvitation = event.type == "m.room.member" && event.stateKey == userID
+        isInvitation = event.type == "m.room.member" && event.stateKey == ByteString(userID)
         thread = event.threadRoot
     }
 }
 
 package struct PushDetails: Sendable {
-    package let sender: String?
-    package let room: String?
+    package let senderName: String?
+    package let roomName: String?
     /// A JSON object; empty where it cannot be read.
     package let content: [UInt8]
 }
 
 extension RoomRows {
     /// As push rules see somebody in this room. Their name there is asked for by own rules only.
-    func recipient(_ userID: String, _ wishes: AccountCache.Wishes) throws -> PushRecipient {
-        guard !wishes.areDefaults, let member = try currentState("m.room.member", userID) else {
-            return PushRecipient(UserID(trusted: userID))
+    func recipient(_ userID: UserID, _ wishes: AccountCache.Wishes) throws -> PushRecipient {
+        guard !wishes.areDefaults,
+            let member = try currentState("m.room.member", ByteString(userID))
+        else {
+            return PushRecipient(userID)
         }
         let content = try? JSONDocument(parsing: member.content).root
         let name = content?["displayname"]?.string
-        return PushRecipient(UserID(trusted: userID), displayName: name)
+        return PushRecipient(userID, displayName: name)
     }
 }
 
 extension ReadView {
     /// Nil for an account that is no more.
-    package func pushReader(_ userID: String) throws -> PushReader? {
+    package func pushReader(_ userID: UserID) throws -> PushReader? {
         guard let account = try home(of: userID).account(userID), !account.isDeactivated else {
             return nil
         }
@@ -75,31 +76,31 @@ extension ReadView {
     }
 
     /// Locked people are told of nothing: it waits for them.
-    package func isLocked(_ userID: String) throws -> Bool {
+    package func isLocked(_ userID: UserID) throws -> Bool {
         try home(of: userID).account(userID)?.locks.isEmpty == false
     }
 
     /// Rooms whose events may notify somebody.
-    package func pushRooms(of userID: String) throws -> [String] { try rooms(of: userID) }
+    package func pushRooms(of userID: UserID) throws -> [RoomID] { try rooms(of: userID) }
 
     /// Whether somebody is in a room, by the room's own word.
-    package func isMember(_ userID: String, of roomID: String) throws -> Bool {
+    package func isMember(_ userID: UserID, of roomID: RoomID) throws -> Bool {
         guard let rows = try rows(of: roomID) else { return false }
-        let own = try rows.reader.state("m.room.member", userID, in: rows.room)
+        let own = try rows.reader.state("m.room.member", ByteString(userID), in: rows.room)
         return own.map { Membership(ofContent: $0.event.clear[...]) == .join } ?? false
     }
 
     /// How people call whom and where an event comes from, and what it says by now.
     package func details(of notice: PushNotice) -> PushDetails {
         let room = try? rows(of: notice.roomID)
-        func word(_ type: String, _ stateKey: String, _ name: String) -> String? {
+        func word(_ type: ByteString, _ stateKey: ByteString, _ name: String) -> String? {
             guard let event = try? room?.currentState(type, stateKey) else { return nil }
             return (try? JSONDocument(parsing: event.content).root)?[name]?.string
         }
         let said = try? room?.event(at: notice.position)
         return PushDetails(
-            sender: word("m.room.member", notice.sender, "displayname"),
-            room: word("m.room.name", "", "name"),
+            senderName: word("m.room.member", ByteString(notice.sender), "displayname"),
+            roomName: word("m.room.name", "", "name"),
             content: said.map { Array($0.content) } ?? []
         )
     }
@@ -109,9 +110,9 @@ extension ReadView {
     /// - Returns: Also who sent it: they have read what was said before.
     package func notices(
         of position: StreamPosition,
-        in roomID: String,
+        in roomID: RoomID,
         to readers: [PushReader]
-    ) throws -> (sender: String, notices: [PushNotice])? {
+    ) throws -> (sender: UserID, notices: [PushNotice])? {
         guard let rows = try rows(of: roomID), let event = try rows.event(at: position) else {
             return nil
         }
@@ -141,11 +142,11 @@ extension ReadView {
     ///
     /// - Parameters:
     ///   - pushed: Up to where the pusher was told of each partition.
-    ///   - time: Older events are not told any more; milliseconds since 1970.
+    ///   - time: Older events are not told any more.
     package func missedNotices(
         to reader: PushReader,
         after pushed: [PartitionID: StreamPosition],
-        since time: UInt64
+        since time: WallTime
     ) throws -> [PushNotice] {
         var found: [PushNotice] = []
         for roomID in try rooms(of: reader.userID) {
@@ -210,7 +211,7 @@ extension ReadView {
     }
 
     /// How many events of a room notify somebody who is in it and has not read them.
-    package func unreadCount(of reader: PushReader, in roomID: String) throws -> Int {
+    package func unreadCount(of reader: PushReader, in roomID: RoomID) throws -> Int {
         try unread(of: reader, in: roomID)?.total.notifications ?? 0
     }
 
@@ -228,9 +229,13 @@ extension ReadView {
         return known + 1
     }
 
-    private func unread(of reader: PushReader, in roomID: String) throws -> UnreadCounts? {
+    private func unread(of reader: PushReader, in roomID: RoomID) throws -> UnreadCounts? {
         guard let rows = try rows(of: roomID), let head = try rows.reader.head(rows.room),
-            let own = try rows.reader.state("m.room.member", reader.userID, in: rows.room),
+            let own = try rows.reader.state(
+                "m.room.member",
+                ByteString(reader.userID),
+                in: rows.room
+            ),
             Membership(ofContent: own.event.clear[...]) == .join
         else { return nil }
         let unread = service.opened.unread
@@ -247,7 +252,7 @@ extension ReadView {
     }
 
     /// Whose receipts of a room changed at a log index or later.
-    package func readers(of roomID: String, since index: LogIndex) throws -> Set<String> {
+    package func readers(of roomID: RoomID, since index: LogIndex) throws -> Set<UserID> {
         guard index > .zero, let rows = try rows(of: roomID) else { return [] }
         let before = LogIndex(index.raw - 1)
         return Set(try rows.reader.receipts(in: rows.room, since: before).map(\.userID))
@@ -258,13 +263,12 @@ extension ReadView {
     /// A pusher with what its client said of it, a JSON object.
     package struct Pusher: Sendable {
         package let id: PusherID
-        package let deviceID: String
-        /// Milliseconds since 1970.
-        package let setAt: UInt64
+        package let deviceID: DeviceID
+        package let setAt: WallTime
         package let content: [UInt8]
     }
 
-    package func pushers(of userID: String) throws(MatrixError) -> [Pusher] {
+    package func pushers(of userID: UserID) throws(MatrixError) -> [Pusher] {
         try answering {
             try home(of: userID).pushers(of: userID).compactMap { id, row in
                 try opener.open(row.sealed, for: .pusher(userID, id)).map {
@@ -275,18 +279,18 @@ extension ReadView {
     }
 
     /// Everybody who has this very pusher.
-    package func owners(of pusher: PusherID) throws(MatrixError) -> [String] {
+    package func owners(of pusher: PusherID) throws(MatrixError) -> [UserID] {
         try answering { try served.flatMap { try reader($0).owners(of: pusher) } }
     }
 
     /// Users of an account partition who have pushers.
-    package func usersWithPushers(in partition: PartitionID) throws -> [String] {
+    package func usersWithPushers(in partition: PartitionID) throws -> [UserID] {
         try reader(partition).usersWithPushers()
     }
 
     package func pushed(
         to pusher: PusherID,
-        of userID: String
+        of userID: UserID
     ) throws -> [PartitionID: StreamPosition] {
         try home(of: userID).pushed(to: pusher, of: userID)
     }

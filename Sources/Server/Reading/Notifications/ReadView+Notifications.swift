@@ -38,7 +38,7 @@ extension ReadView {
             writer.key("notifications")
             writer.beginArray()
             // Where the next page begins: before all that was looked at.
-            var next: UInt64?
+            var next: WallTime?
             var queue = SourceQueue(sources.map(\.timestamp))
             while let (time, latest) = queue.newest {
                 let isFull = found >= limit || writer.bytes.count >= settings.pageBytesMax
@@ -57,30 +57,30 @@ extension ReadView {
             }
             let isOver = queue.newest == nil
             writer.endArray()
-            if let next, !isOver { writer.member("next_token", String(next)) }
+            if let next, !isOver { writer.member("next_token", String(next.milliseconds)) }
             writer.endObject()
             return writer.finish()
         }
     }
 
     /// A token is the time before which the next page begins.
-    private func time(_ token: String?) throws(MatrixError) -> UInt64? {
+    private func time(_ token: String?) throws(MatrixError) -> WallTime? {
         guard let token, !token.isEmpty else { return nil }
         guard let time = UInt64(token) else {
             throw .invalidParam("Invalid pagination token")
         }
-        return time
+        return WallTime(milliseconds: time)
     }
 }
 
 /// The indexes of the rooms that have events left, ordered by the timestamp of their next event.
 private struct SourceQueue {
-    typealias Entry = (time: UInt64, index: Int)
+    typealias Entry = (time: WallTime, index: Int)
 
     /// Sorted, newest last.
     private var entries: [Entry]
 
-    init(_ times: [UInt64?]) {
+    init(_ times: [WallTime?]) {
         entries = times.enumerated().compactMap { index, time in time.map { ($0, index) } }
         entries.sort(by: Self.isOlder)
     }
@@ -88,7 +88,7 @@ private struct SourceQueue {
     var newest: Entry? { entries.last }
 
     /// Moves the newest room to the position of its next event, or removes it if `time` is nil.
-    mutating func advanceNewest(to time: UInt64?) {
+    mutating func advanceNewest(to time: WallTime?) {
         guard let index = entries.popLast()?.index, let time else { return }
         var (low, high) = (0, entries.count)
         while low < high {
@@ -121,12 +121,12 @@ private struct NoticeSource {
     private var read: ReadPositions?
 
     /// When the next event was sent; nil where there is none.
-    var timestamp: UInt64? { event?.timestamp }
+    var timestamp: WallTime? { event?.timestamp }
 
     init?(
-        _ roomID: String,
+        _ roomID: RoomID,
         _ reader: PushReader,
-        before time: UInt64?,
+        before time: WallTime?,
         _ view: ReadView
     ) throws {
         guard let rows = try view.rows(of: roomID), let head = try rows.reader.head(rows.room)
@@ -157,12 +157,12 @@ private struct NoticeSource {
     }
 
     /// Where events of a time begin: they lie in its order, but for the clocks of nodes that led one after the other.
-    private func place(of time: UInt64, before end: StreamPosition) throws -> StreamPosition {
+    private func place(of time: WallTime, before end: StreamPosition) throws -> StreamPosition {
         var (low, high) = (start.raw, end.raw)
         while low < high {
             let middle = low + (high - low) / 2
             // Where nothing lies between the two, it lies below.
-            if try firstTime(from: middle, to: high) ?? .max >= time {
+            if try firstTime(from: middle, to: high) ?? .distantFuture >= time {
                 high = middle
             } else {
                 low = middle + 1
@@ -171,8 +171,8 @@ private struct NoticeSource {
         return StreamPosition(high)
     }
 
-    private func firstTime(from lower: UInt64, to upper: UInt64) throws -> UInt64? {
-        var found: UInt64?
+    private func firstTime(from lower: UInt64, to upper: UInt64) throws -> WallTime? {
+        var found: WallTime?
         try rows.timeline(from: StreamPosition(lower), to: StreamPosition(upper), reverse: false) {
             found = $0.glance?.timestamp
             return false
@@ -214,7 +214,7 @@ private struct NoticeSource {
         self.read = read
         writer.member("read", read.hasRead(event.position, thread: event.threadRoot))
         writer.member("room_id", rows.roomID)
-        writer.member("ts", Int64(clamping: event.timestamp))
+        writer.member("ts", Int64(clamping: event.timestamp.milliseconds))
         writer.endObject()
     }
 }

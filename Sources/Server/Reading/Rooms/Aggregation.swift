@@ -14,13 +14,13 @@ final class Aggregation {
     private let rows: RoomRows
     /// The room's last event that anything relates to (`RoomHeadRow.lastRelated`).
     private let lastRelated: StreamPosition
-    private let userID: String
+    private let userID: UserID
     /// Nil for somebody who was in all along.
     private let access: RoomAccess?
-    private let loadIgnored: () throws -> Set<String>
+    private let loadIgnored: () throws -> Set<UserID>
     /// An event with everything else that the reader is told about it.
     let extras: (RenderedEvent) throws -> EventExtras
-    private var cachedIgnored: Set<String>?
+    private var cachedIgnored: Set<UserID>?
     /// The bytes that may still be read in search of the latest valid edits. When they are spent,
     /// only the last edit of each event is examined.
     private var editBytesLeft = 16 << 20
@@ -38,9 +38,9 @@ final class Aggregation {
     init(
         rows: RoomRows,
         lastRelated: StreamPosition,
-        userID: String,
+        userID: UserID,
         access: RoomAccess?,
-        ignored: @escaping () throws -> Set<String>,
+        ignored: @escaping () throws -> Set<UserID>,
         extras: @escaping (RenderedEvent) throws -> EventExtras
     ) {
         self.rows = rows
@@ -52,7 +52,7 @@ final class Aggregation {
     }
 
     /// Returns the users whom the reader ignores. The list is loaded on first use.
-    func ignored() throws -> Set<String> {
+    func ignored() throws -> Set<UserID> {
         let ignored = try cachedIgnored ?? loadIgnored()
         cachedIgnored = ignored
         return ignored
@@ -134,7 +134,8 @@ final class Aggregation {
                 return mayContinue
             }
             if (edit.timestamp, edit.eventID) > (best.timestamp, best.eventID) { latest = edit }
-            return edit.timestamp + Self.clocksApartMilliseconds >= best.timestamp && mayContinue
+            return edit.timestamp.adding(milliseconds: Self.clocksApartMilliseconds)
+                >= best.timestamp && mayContinue
         }
         return latest
     }
@@ -150,14 +151,15 @@ final class Aggregation {
 
     private func references(
         to event: RenderedEvent,
-        but ignored: Set<String>
-    ) throws -> [String] {
+        but ignored: Set<UserID>
+    ) throws -> [EventID] {
         let target = StreamPosition(event.position)
         var found: [StreamPosition] = []
         let keys = rows.reader.keys
         let all = keys.relations(rows.room.number, target, Relation.reference)
         try rows.reader.scan(all) { key, _ in
-            guard let sender = key.text(), let position = key.u64().map({ StreamPosition($0) })
+            guard let sender = key.text(as: UserID.self),
+                let position = key.u64().map({ StreamPosition($0) })
             else { return false }
             if !ignored.contains(sender), permits(position) { found.append(position) }
             return found.count < Self.rowsMax
@@ -174,7 +176,7 @@ final class Aggregation {
     private func thread(
         of root: RenderedEvent,
         _ summary: RelationSummaryRow,
-        but ignored: Set<String>
+        but ignored: Set<UserID>
     ) throws -> EventRelations.ThreadPart? {
         let start = StreamPosition(root.position)
         let isWhole = access?.permitsAll(from: start, to: summary.latest) ?? true
@@ -197,7 +199,7 @@ final class Aggregation {
         )
     }
 
-    func hasSpoken(_ user: String, in root: StreamPosition) throws -> Bool {
+    func hasSpoken(_ user: UserID, in root: StreamPosition) throws -> Bool {
         var hasSpoken = false
         try rows.reader.relations(to: root, Relation.thread, by: user, in: rows.room) { _ in
             hasSpoken = true
@@ -206,7 +208,7 @@ final class Aggregation {
         return hasSpoken
     }
 
-    private func said(in root: StreamPosition, by users: Set<String>) throws -> Int {
+    private func said(in root: StreamPosition, by users: Set<UserID>) throws -> Int {
         var count = 0
         for user in users {
             try rows.reader.relations(to: root, Relation.thread, by: user, in: rows.room) { _ in
@@ -220,7 +222,7 @@ final class Aggregation {
     /// Events of a thread by others than these, the latest first, as far as the reader may see them.
     private func heard(
         in root: StreamPosition,
-        but ignored: Set<String>,
+        but ignored: Set<UserID>,
         _ body: (StreamPosition) -> Bool
     ) throws {
         var rowsLeft = Self.threadRowsMax

@@ -3,7 +3,7 @@ import Keyspace
 package import MatrixModel
 import MatrixRules
 import MultiRaft
-import Primitives
+package import Primitives
 import Projections
 import Sync
 import Synchronization
@@ -15,13 +15,13 @@ package struct PublicRoomsRequest: Sendable {
     /// Words to look for in name, topic and canonical alias.
     package var searchTerm: String?
     /// Room types wanted; nil among them means rooms without a type.
-    package var roomTypes: Set<String?>?
+    package var roomTypes: Set<ByteString?>?
 
     package init(
         limit: Int? = nil,
         since: String? = nil,
         searchTerm: String? = nil,
-        roomTypes: Set<String?>? = nil
+        roomTypes: Set<ByteString?>? = nil
     ) {
         self.limit = limit
         self.since = since
@@ -45,7 +45,7 @@ package struct PublicRoomsRequest: Sendable {
 
 /// A listed room as the directory shows it.
 struct PublicRoom: Sendable {
-    let roomID: String
+    let roomID: RoomID
     let joined: Int
     /// Of the room's newest event: whatever is shown was read no later.
     let last: StreamPosition
@@ -59,8 +59,8 @@ struct PublicRoom: Sendable {
     var avatarURL: String?
     var joinRule: String?
     /// Rooms whose members may come in, where the rule says so.
-    var allowedRooms: [String] = []
-    var roomType: String?
+    var allowedRooms: [RoomID] = []
+    var roomType: ByteString?
     /// The algorithm by which it is encrypted.
     var encryption: String?
     var version = ""
@@ -80,7 +80,7 @@ struct PublicRoom: Sendable {
 
     /// Roughly what this takes in memory, in bytes.
     var cost: Int {
-        [name, topic, alias, avatarURL, roomType].reduce(256) { $0 + ($1?.utf8.count ?? 0) }
+        [name, topic, alias, avatarURL, roomType?.raw].reduce(256) { $0 + ($1?.utf8.count ?? 0) }
     }
 
     func write(into writer: inout JSONWriter) {
@@ -107,7 +107,7 @@ struct PublicRoom: Sendable {
 /// listed, and a search looks at them. Holds opened content: empty it when keys are destroyed.
 final class DirectoryCache: Sendable {
     private struct State {
-        var rooms: [String: PublicRoom] = [:]
+        var rooms: [RoomID: PublicRoom] = [:]
         var cost = 0
     }
 
@@ -117,7 +117,7 @@ final class DirectoryCache: Sendable {
     /// - Parameter bytes: of memory, roughly.
     init(bytes: Int) { costMax = bytes }
 
-    func find(_ roomIDs: [String]) -> [PublicRoom?] {
+    func find(_ roomIDs: [RoomID]) -> [PublicRoom?] {
         state.withLock { state in roomIDs.map { state.rooms[$0] } }
     }
 
@@ -196,7 +196,7 @@ extension ReadView {
 
     /// Rooms in which nothing happened, as the feed knows, are as they were.
     private func listedRooms() throws -> [PublicRoom] {
-        var listed: [(roomID: String, partition: PartitionID)] = []
+        var listed: [(roomID: RoomID, partition: PartitionID)] = []
         for partition in served {
             listed += try reader(partition).publicRooms().map { ($0, partition) }
         }
@@ -219,7 +219,7 @@ extension ReadView {
     }
 
     private func listedRoom(
-        _ roomID: String,
+        _ roomID: RoomID,
         in partition: PartitionID,
         _ known: PublicRoom?
     ) throws -> PublicRoom? {
@@ -242,7 +242,7 @@ extension ReadView {
         if entry.isWhole { return entry }
         var entry = entry
         guard let rows = try rows(of: entry.roomID) else { return entry }
-        func content(_ type: String) throws -> JSONView? {
+        func content(_ type: ByteString) throws -> JSONView? {
             guard let event = try rows.currentState(type) else { return nil }
             return try? JSONDocument(parsing: event.content).root
         }
@@ -252,10 +252,10 @@ extension ReadView {
         entry.avatarURL = try content("m.room.avatar")?["url"]?.string
         let rules = try content("m.room.join_rules")
         entry.joinRule = rules?["join_rule"]?.string
-        entry.allowedRooms = JoinRules(rules).allowedRooms.map(\.raw)
+        entry.allowedRooms = JoinRules(rules).allowedRooms
         entry.encryption = try content("m.room.encryption")?["algorithm"]?.string
         entry.version = rows.room.version
-        entry.roomType = try content("m.room.create")?["type"]?.string
+        entry.roomType = try content("m.room.create")?["type"]?.string.map { ByteString($0) }
         entry.isWorldReadable =
             try content("m.room.history_visibility")?["history_visibility"]?
             .isString("world_readable") ?? false
@@ -267,7 +267,7 @@ extension ReadView {
     }
 
     /// What a room says of itself to who is not in it; nil for a room that is not there, or out of service.
-    func portrait(of roomID: String) throws -> PublicRoom? {
+    func portrait(of roomID: RoomID) throws -> PublicRoom? {
         let partition = service.map.partition(of: roomID)
         guard served.contains(partition) else { return nil }
         let known = service.opened.directory.find([roomID])[0]
@@ -276,7 +276,7 @@ extension ReadView {
 
     /// `GET /rooms/{roomId}/aliases`: the local aliases as they are now, for whoever is in the room,
     /// or for anybody if it is open to all.
-    package func aliases(roomID: String, by requester: Requester) throws(MatrixError) -> [UInt8] {
+    package func aliases(roomID: RoomID, by requester: Requester) throws(MatrixError) -> [UInt8] {
         try answering {
             let access = try access(roomID, requester)
             guard access.isJoined || access.visible.visibility == .worldReadable else {
@@ -294,12 +294,12 @@ extension ReadView {
         }
     }
 
-    func aliases(of roomID: String) throws -> [String] {
+    func aliases(of roomID: RoomID) throws -> [RoomAlias] {
         try served.flatMap { try reader($0).aliases(of: roomID) }
     }
 
     /// Refuses one more alias for a room that has as many as a room may have.
-    package func checkAliasCount(of roomID: String) throws(MatrixError) {
+    package func checkAliasCount(of roomID: RoomID) throws(MatrixError) {
         try answering {
             guard try aliases(of: roomID).count < settings.aliasesMax else {
                 throw MatrixError(
@@ -312,7 +312,7 @@ extension ReadView {
     }
 
     /// What an alias stands for; nil for none, and while it is only reserved.
-    package func alias(_ alias: String) throws(MatrixError) -> KnownAlias? {
+    package func alias(_ alias: RoomAlias) throws(MatrixError) -> KnownAlias? {
         try answering {
             guard let row = try home(of: alias).alias(alias), row.isConfirmed else { return nil }
             return KnownAlias(roomID: row.roomID, creator: row.creator)
@@ -321,6 +321,6 @@ extension ReadView {
 }
 
 package struct KnownAlias: Sendable {
-    package let roomID: String
-    package let creator: String
+    package let roomID: RoomID
+    package let creator: UserID
 }

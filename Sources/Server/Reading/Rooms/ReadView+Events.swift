@@ -2,15 +2,15 @@ import Homeserver
 import Keyspace
 package import MatrixModel
 import MatrixRules
-import Primitives
+package import Primitives
 import Projections
 import Sync
 
 extension ReadView {
     /// `GET /rooms/{roomId}/event/{eventId}`
     package func event(
-        roomID: String,
-        eventID: String,
+        roomID: RoomID,
+        eventID: EventID,
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {
         try answering {
@@ -26,8 +26,8 @@ extension ReadView {
     /// anybody one from a time when the room was open to all. Whoever may not see an event gets
     /// the answer for an event that is not there.
     func visibleEvent(
-        _ roomID: String,
-        _ eventID: String,
+        _ roomID: RoomID,
+        _ eventID: EventID,
         _ requester: Requester
     ) throws -> (RoomAccess, RenderedEvent) {
         let missing = MatrixError.notFound("Event not found")
@@ -42,15 +42,19 @@ extension ReadView {
     /// - Parameter thread: as in receipts: empty for unthreaded, `main`, or the thread's root, an
     ///   event that the reader must see too.
     package func receiptTarget(
-        roomID: String,
-        eventID: String,
-        thread: String = "",
+        roomID: RoomID,
+        eventID: EventID,
+        thread: ByteString = "",
         by requester: Requester
     ) throws(MatrixError) -> UInt64 {
         try answering {
             let notIn = MatrixError.forbidden("You are not in this room")
             guard let rows = try rows(of: roomID),
-                let own = try rows.reader.state("m.room.member", requester.userID, in: rows.room),
+                let own = try rows.reader.state(
+                    "m.room.member",
+                    ByteString(requester.userID),
+                    in: rows.room
+                ),
                 Membership(ofContent: own.event.clear[...]) == .join
             else { throw notIn }
             // What came since their own last member event, a member may see. Only for what is older it matters how the
@@ -69,13 +73,14 @@ extension ReadView {
             guard !thread.isEmpty else { return event.position }
             // An event that says of no thread that it is in it may still belong to one, as an edit
             // or a reaction does.
-            let isApart = event.namesThread && event.threadRoot != thread
-            func isVisible(_ root: String) throws -> Bool {
-                guard let place = try rows.reader.location(of: root), place.room == rows.room.number
+            let isApart = event.namesThread && event.threadRoot.map { ByteString($0) } != thread
+            func isVisible(_ root: EventID?) throws -> Bool {
+                guard let root, let place = try rows.reader.location(of: root),
+                    place.room == rows.room.number
                 else { return false }
                 return try permits(place.position)
             }
-            guard !isApart, try thread == "main" || isVisible(thread) else {
+            guard !isApart, try thread == "main" || isVisible(EventID(thread.raw)) else {
                 throw MatrixError.invalidParam("The event is not in this thread")
             }
             return event.position
@@ -84,14 +89,15 @@ extension ReadView {
 
     /// Where a user's fully read marker stands; nil for none, and for one that is not in the room.
     package func fullyRead(
-        by user: String,
-        in roomID: String
+        by user: UserID,
+        in roomID: RoomID
     ) throws(MatrixError) -> Stored<UInt64?> {
         try answering {
             let marker = try storedAccountData(user, roomID, "m.fully_read")
             let content = marker.value.flatMap { try? JSONDocument(parsing: $0).root }
             let rows = home(of: roomID)
-            guard let eventID = content?["event_id"]?.string, let room = try rows.room(roomID),
+            guard let eventID = content?["event_id"]?.string.flatMap({ EventID($0) }),
+                let room = try rows.room(roomID),
                 let place = try rows.location(of: eventID), place.room == room.number
             else { return Stored(value: nil, index: marker.index) }
             return Stored(value: place.position.raw, index: marker.index)
@@ -100,8 +106,8 @@ extension ReadView {
 
     /// `GET /rooms/{roomId}/context/{eventId}`: half of the limit before, the rest after.
     package func context(
-        roomID: String,
-        eventID: String,
+        roomID: RoomID,
+        eventID: EventID,
         limit: String?,
         filter: String?,
         by requester: Requester
@@ -181,7 +187,7 @@ extension ReadView {
         }
         if filter.lazyLoadMembers {
             for sender in distinctSenders(before.events + [event] + after.events) {
-                if let member = try access.state("m.room.member", sender, before: end) {
+                if let member = try access.state("m.room.member", ByteString(sender), before: end) {
                     try access.stateExtras(member)
                         .writeState(into: &writer, roomID: roomID, now: now)
                 }

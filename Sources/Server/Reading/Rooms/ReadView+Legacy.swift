@@ -2,15 +2,15 @@ import Homeserver
 import Keyspace
 package import MatrixModel
 import MatrixRules
-import Primitives
+package import Primitives
 import Projections
 import Sync
 
 /// What goes on in the room that takes another one's place.
 package struct RoomLegacy: Sendable {
     package struct State: Sendable {
-        package let type: String
-        package let stateKey: String
+        package let type: ByteString
+        package let stateKey: ByteString
         /// A JSON object.
         package let content: [UInt8]
     }
@@ -19,11 +19,11 @@ package struct RoomLegacy: Sendable {
     package fileprivate(set) var creation: JSONValue = [:]
     package fileprivate(set) var states: [State] = []
     /// In the order of their IDs.
-    package fileprivate(set) var banned: [String] = []
-    package fileprivate(set) var aliases: [String] = []
+    package fileprivate(set) var banned: [UserID] = []
+    package fileprivate(set) var aliases: [RoomAlias] = []
 
     /// What the room says where the state key is empty.
-    package func state(_ type: String) -> JSONValue? {
+    package func state(_ type: ByteString) -> JSONValue? {
         states.first { $0.type == type && $0.stateKey.isEmpty }
             .flatMap { try? JSONValue(parsing: $0.content) }
     }
@@ -33,8 +33,8 @@ extension ReadView {
     /// Of a room that the requester is in.
     /// - Parameter types: of the state that is wanted.
     package func legacy(
-        of roomID: String,
-        types: Set<String>,
+        of roomID: RoomID,
+        types: Set<ByteString>,
         by requester: Requester
     ) throws(MatrixError) -> RoomLegacy {
         try answering {
@@ -62,7 +62,7 @@ extension ReadView {
                 if let user = placed.event.stateKey,
                     Membership(ofContent: placed.event.clear[...]) == .ban
                 {
-                    legacy.banned.append(user)
+                    legacy.banned.append(UserID(trusted: user.raw))
                 }
                 return true
             }

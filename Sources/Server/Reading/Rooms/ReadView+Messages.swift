@@ -7,7 +7,7 @@ import Sync
 
 /// `GET /rooms/{roomId}/messages`, parameters as they came.
 package struct MessagesRequest: Sendable {
-    package var roomID: String
+    package var roomID: RoomID
     package var from: String?
     package var to: String?
     package var dir: String?
@@ -15,7 +15,7 @@ package struct MessagesRequest: Sendable {
     package var filter: String?
 
     package init(
-        roomID: String,
+        roomID: RoomID,
         from: String? = nil,
         to: String? = nil,
         dir: String? = nil,
@@ -96,7 +96,7 @@ extension ReadView {
             writer.beginArray()
             let end = StreamPosition(newest).next
             for sender in distinctSenders(page.events) {
-                let member = try access.state("m.room.member", sender, before: end)
+                let member = try access.state("m.room.member", ByteString(sender), before: end)
                 guard let member else { continue }
                 try access.stateExtras(member)
                     .writeState(into: &writer, roomID: access.rows.roomID, now: now)
@@ -130,7 +130,7 @@ extension ReadView {
         to upper: StreamPosition,
         reverse: Bool,
         _ filter: EventFilter,
-        ignoring ignored: Set<String>
+        ignoring ignored: Set<UserID>
     ) throws {
         var rowsLeft = settings.pageRowsMax
         var bytesLeft = settings.pageBytesMax
@@ -254,7 +254,7 @@ extension ReadView {
 }
 
 /// Senders, each once, in the order of their first event.
-func distinctSenders(_ events: some Sequence<RenderedEvent>) -> [String] {
-    var seen: Set<String> = []
+func distinctSenders(_ events: some Sequence<RenderedEvent>) -> [UserID] {
+    var seen: Set<UserID> = []
     return events.compactMap { seen.insert($0.sender).inserted ? $0.sender : nil }
 }

@@ -1,7 +1,7 @@
 import Homeserver
 package import MatrixModel
 import MatrixRules
-import Primitives
+package import Primitives
 import Projections
 import Sync
 
@@ -9,9 +9,9 @@ extension ReadView {
     /// `GET /rooms/{roomId}/timestamp_to_event`: the first event from a moment on, or the last one up to it, that the
     /// reader may see.
     package func event(
-        nearest milliseconds: UInt64,
+        nearest time: WallTime,
         isForward: Bool,
-        in roomID: String,
+        in roomID: RoomID,
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {
         try answering {
@@ -23,11 +23,12 @@ extension ReadView {
                 return false
             }
             if isForward {
-                let place = try access.rows.place(of: milliseconds, before: end)
+                let place = try access.rows.place(of: time, before: end)
                 try access.timeline(from: place, to: end, reverse: false, take)
             } else {
-                let (next, isLast) = milliseconds.addingReportingOverflow(1)
-                let place = isLast ? end : try access.rows.place(of: next, before: end)
+                let next = time.adding(milliseconds: 1)
+                let place =
+                    time == .distantFuture ? end : try access.rows.place(of: next, before: end)
                 try access.timeline(from: StreamPosition(0), to: place, reverse: true, take)
             }
             guard let found else {
@@ -38,7 +39,7 @@ extension ReadView {
             var writer = JSONWriter()
             writer.beginObject()
             writer.member("event_id", found.eventID)
-            writer.member("origin_server_ts", Int64(clamping: found.timestamp))
+            writer.member("origin_server_ts", Int64(clamping: found.timestamp.milliseconds))
             writer.endObject()
             return writer.finish()
         }
@@ -49,19 +50,19 @@ extension RoomRows {
     /// The first place from which on events are of this moment or later. Events stand in the order of their
     /// times, but for where a machine's time was set back: then it is one of several.
     fileprivate func place(
-        of milliseconds: UInt64,
+        of time: WallTime,
         before end: StreamPosition
     ) throws -> StreamPosition {
         var lower: UInt64 = 0
         var upper = end.raw
         while lower < upper {
             let middle = lower + (upper - lower) / 2
-            var next: (position: UInt64, timestamp: UInt64)?
+            var next: (position: UInt64, timestamp: WallTime)?
             try timeline(from: StreamPosition(middle), to: end, reverse: false) { passing in
-                next = (passing.position.raw, passing.glance?.timestamp ?? 0)
+                next = (passing.position.raw, passing.glance?.timestamp ?? .zero)
                 return false
             }
-            if let next, next.timestamp < milliseconds {
+            if let next, next.timestamp < time {
                 lower = next.position + 1
             } else {
                 upper = middle

@@ -2,25 +2,26 @@ import Homeserver
 import Keyspace
 package import MatrixModel
 import MatrixRules
-import Primitives
+package import Primitives
 import Projections
 import Sync
 
 /// `GET /rooms/{roomId}/relations/{eventId}` and its longer forms, parameters as they came.
 package struct RelationsRequest: Sendable {
-    package var roomID: String
-    package var eventID: String
+    package var roomID: RoomID
+    package var eventID: EventID
     /// Nil for relations of any kind.
-    package var kind: String?
+    package var kind: ByteString?
     /// Nil for events of any type.
-    package var type: String?
+    package var type: ByteString?
     package var from: String?
     package var to: String?
     package var dir: String?
     package var limit: String?
     package var recurse: String?
 
-    package init(roomID: String, eventID: String, kind: String? = nil, type: String? = nil) {
+    package init(roomID: RoomID, eventID: EventID, kind: ByteString? = nil, type: ByteString? = nil)
+    {
         self.roomID = roomID
         self.eventID = eventID
         self.kind = kind
@@ -91,7 +92,7 @@ extension ReadView {
         upTo upper: StreamPosition,
         reverse: Bool,
         recurses: Bool,
-        ignoring ignored: Set<String>
+        ignoring ignored: Set<UserID>
     ) throws {
         guard lower < upper else { return }
         let rows = access.rows
@@ -157,7 +158,7 @@ extension ReadView {
 
     /// `GET /rooms/{roomId}/threads`: the roots of a room's threads, that with the latest event first.
     package func threads(
-        roomID: String,
+        roomID: RoomID,
         include: String?,
         from: String?,
         limit: String?,
@@ -202,7 +203,7 @@ extension ReadView {
         _ access: RoomAccess,
         before start: StreamPosition,
         limit: Int,
-        of member: String?,
+        of member: UserID?,
         _ requester: Requester
     ) throws -> (roots: [EventExtras], next: StreamPosition?) {
         let rows = access.rows

@@ -10,7 +10,7 @@ package struct ReportView: Sendable {
     package let partition: PartitionID
     package let report: OpenReport
     /// Who sent the event that was reported; nil for a room or a user as a whole.
-    package let sender: String?
+    package let sender: UserID?
     /// Nil for none, and for one that was erased with the user who gave it.
     package let reason: String?
 }
@@ -34,8 +34,11 @@ extension ReadView {
 
     private func view(_ report: OpenReport, in partition: PartitionID) throws -> ReportView {
         let rows = reader(partition)
-        let event = try rows.room(report.roomID).flatMap {
-            try rows.event(report.eventID, in: $0)?.event
+        let event = try report.eventID.flatMap { eventID in
+            // A report that names an event always names its room.
+            try rows.room(RoomID(trusted: report.roomID.raw)).flatMap {
+                try rows.event(eventID, in: $0)?.event
+            }
         }
         let reason = try opener.open(
             report.row.sealedReason,

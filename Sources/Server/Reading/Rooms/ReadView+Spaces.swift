@@ -19,7 +19,7 @@ package struct HierarchyRequest: Sendable {
 
 /// A room that a space says belongs to it.
 private struct SpaceChild {
-    let roomID: String
+    let roomID: RoomID
     let event: RenderedEvent
     /// Where the space wants it; nil for after those that have a place.
     let order: String?
@@ -27,7 +27,7 @@ private struct SpaceChild {
 
     /// Nil where nobody is named who knows the room: so a space lets go of it.
     init?(_ event: RenderedEvent) {
-        guard let roomID = event.stateKey, RoomID(roomID) != nil,
+        guard let key = event.stateKey, let roomID = RoomID(key.raw),
             let content = try? JSONDocument(parsing: event.content).root,
             let servers = content["via"]?.elements,
             servers.contains(where: { $0.string != nil })
@@ -53,7 +53,7 @@ private struct SpaceChild {
         writer.beginObject()
         writer.key("content")
         writer.raw(event.content)
-        writer.member("origin_server_ts", Int64(clamping: event.timestamp))
+        writer.member("origin_server_ts", Int64(clamping: event.timestamp.milliseconds))
         writer.member("sender", event.sender)
         writer.member("state_key", roomID)
         writer.member("type", event.type)
@@ -69,7 +69,7 @@ extension ReadView {
     /// A space, the rooms in it and those in spaces of it, each before its own, as far as the requester may know of
     /// them. Each page walks from the top again, so that no walk is kept between two.
     package func hierarchy(
-        _ roomID: String,
+        _ roomID: RoomID,
         _ request: HierarchyRequest,
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {
@@ -85,7 +85,7 @@ extension ReadView {
             writer.key("rooms")
             writer.beginArray()
             while let (id, depth) = waiting.popLast(), seen.count < Self.hierarchyRoomsMax {
-                guard seen.insert(RoomID(trusted: id)).inserted else { continue }
+                guard seen.insert(id).inserted else { continue }
                 guard let room = try portrait(of: id), try mayKnow(of: room, requester.userID)
                 else {
                     guard depth > 0 else {
@@ -144,7 +144,7 @@ extension ReadView {
 
     /// Whether somebody may be told what a room is about: whoever is in it or may come in, and everybody
     /// where it is open to all.
-    private func mayKnow(of room: PublicRoom, _ userID: String) throws -> Bool {
+    private func mayKnow(of room: PublicRoom, _ userID: UserID) throws -> Bool {
         if room.isWorldReadable { return true }
         switch room.joinRule.flatMap({ JoinRule(rawValue: $0) }) {
         case .public, .knock, .knockRestricted: return true
@@ -156,13 +156,13 @@ extension ReadView {
         }
     }
 
-    private func membership(of userID: String, in roomID: String) throws -> Membership? {
+    private func membership(of userID: UserID, in roomID: RoomID) throws -> Membership? {
         try room(roomID)?.membership(of: userID)
     }
 
     /// `GET /room_summary/{roomIdOrAlias}`
     package func summary(
-        of roomID: String,
+        of roomID: RoomID,
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {
         try answering {

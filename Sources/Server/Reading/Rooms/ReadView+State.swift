@@ -2,13 +2,13 @@ import Homeserver
 import Keyspace
 package import MatrixModel
 import MatrixRules
-import Primitives
+package import Primitives
 import Projections
 import Sync
 
 extension ReadView {
     /// `GET /rooms/{roomId}/state`: all of it, as of the reader's leave if they left.
-    package func state(roomID: String, by requester: Requester) throws(MatrixError) -> [UInt8] {
+    package func state(roomID: RoomID, by requester: Requester) throws(MatrixError) -> [UInt8] {
         try answering {
             let access = try access(roomID, requester)
             var writer = JSONWriter(reserving: 16_384)
@@ -26,9 +26,9 @@ extension ReadView {
     /// `GET /rooms/{roomId}/state/{eventType}/{stateKey}`: the content, or with `format=event` the
     /// whole event.
     package func stateEvent(
-        roomID: String,
-        type: String,
-        stateKey: String,
+        roomID: RoomID,
+        type: ByteString,
+        stateKey: ByteString,
         format: String?,
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {
@@ -47,7 +47,7 @@ extension ReadView {
 
     /// `GET /rooms/{roomId}/members`: member events, now or as of a token.
     package func members(
-        roomID: String,
+        roomID: RoomID,
         at: String?,
         membership: String?,
         notMembership: String?,
@@ -102,7 +102,7 @@ extension ReadView {
 
     /// `GET /rooms/{roomId}/joined_members`: for members only.
     package func joinedMembers(
-        roomID: String,
+        roomID: RoomID,
         by requester: Requester
     ) throws(MatrixError) -> [UInt8] {
         try answering {

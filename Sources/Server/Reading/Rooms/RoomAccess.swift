@@ -10,7 +10,7 @@ import Sync
 /// A room as one reader may see it: which events, and state as of when.
 struct RoomAccess {
     let rows: RoomRows
-    let userID: String
+    let userID: UserID
     let memberships: [VisibilityTimeline.Change<Membership>]
     let visible: VisibilityTimeline
     /// State is shown as it stood right before this; nil for now.
@@ -19,7 +19,7 @@ struct RoomAccess {
     let standing: FeedStanding?
     let lastRelated: LastRelated
 
-    init(_ rows: RoomRows, userID: String, standing: FeedStanding? = nil) throws {
+    init(_ rows: RoomRows, userID: UserID, standing: FeedStanding? = nil) throws {
         self.init(
             rows,
             userID: userID,
@@ -32,7 +32,7 @@ struct RoomAccess {
     /// The same where these are known.
     init(
         _ rows: RoomRows,
-        userID: String,
+        userID: UserID,
         memberships: [VisibilityTimeline.Change<Membership>],
         visibilities: [VisibilityTimeline.Change<HistoryVisibility>],
         standing: FeedStanding? = nil
@@ -47,7 +47,7 @@ struct RoomAccess {
     }
 
     /// The same reader in a room where nothing was said since.
-    init(_ rows: RoomRows, userID: String, _ known: RoomEntrance, standing: FeedStanding) {
+    init(_ rows: RoomRows, userID: UserID, _ known: RoomEntrance, standing: FeedStanding) {
         self.rows = rows
         self.userID = userID
         memberships = known.memberships
@@ -100,8 +100,8 @@ struct RoomAccess {
 
     /// What a state key held right before `place`, under the same rule.
     func state(
-        _ type: String,
-        _ stateKey: String,
+        _ type: ByteString,
+        _ stateKey: ByteString,
         before place: StreamPosition
     ) throws -> RenderedEvent? {
         let end = knownEnd(place)

@@ -36,9 +36,8 @@ final class LastRelated: Sendable {
 /// Who read in which room lately: whoever turns pages asks for one after the other.
 final class RoomEntrances: Sendable {
     private struct Key: Hashable {
-        /// By bytes: another spelling leads to another partition, where the room's number is another room's.
         let roomID: RoomID
-        let userID: String
+        let userID: UserID
     }
 
     private struct Known: Sendable {
@@ -57,8 +56,8 @@ final class RoomEntrances: Sendable {
     }
 
     /// - Parameter event: the last one of the room, which the reader's rows have.
-    func find(_ roomID: String, _ userID: String, asOf event: LogIndex) -> RoomEntrance? {
-        let key = Key(roomID: RoomID(trusted: roomID), userID: userID)
+    func find(_ roomID: RoomID, _ userID: UserID, asOf event: LogIndex) -> RoomEntrance? {
+        let key = Key(roomID: roomID, userID: userID)
         guard let found = known.withLock(of: key, { $0.find(key) }), found.event == event else {
             return nil
         }
@@ -69,7 +68,7 @@ final class RoomEntrances: Sendable {
         guard access.memberships.count <= Self.changesMax,
             access.visible.readable.count <= Self.changesMax
         else { return }
-        let key = Key(roomID: RoomID(trusted: access.rows.roomID), userID: access.userID)
+        let key = Key(roomID: access.rows.roomID, userID: access.userID)
         let made = Known(entrance: RoomEntrance(access), event: event)
         known.withLock(of: key) { $0.keep(made, key) }
     }

@@ -1,3 +1,4 @@
+import MatrixModel
 import MultiRaft
 import Primitives
 import Projections
@@ -13,14 +14,14 @@ import Synchronization
 final class RoomHistories: Sendable {
     /// What a reader needs to find or keep something.
     struct Pass: Sendable {
-        let roomID: String
+        let roomID: RoomID
         /// The latest entry that emptied an event of the room. The reader's rows have it.
         fileprivate let redaction: LogIndex
         fileprivate let round: UInt64
     }
 
     private struct Books: Sendable {
-        var rooms: [String: RoomHistory] = [:]
+        var rooms: [RoomID: RoomHistory] = [:]
         /// What was of use in this turn costs so much.
         var cost = 0
         var turn = 0

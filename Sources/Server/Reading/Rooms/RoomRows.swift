@@ -9,13 +9,13 @@ import Sync
 
 /// One room's rows in one view, with the means to render them. Cheap to make.
 struct RoomRows {
-    let roomID: String
+    let roomID: RoomID
     let room: RoomRow
     let reader: StateReader
     let renderer: EventRenderer
     let version: RoomVersion?
 
-    init(_ roomID: String, _ room: RoomRow, _ reader: StateReader, _ renderer: EventRenderer) {
+    init(_ roomID: RoomID, _ room: RoomRow, _ reader: StateReader, _ renderer: EventRenderer) {
         self.roomID = roomID
         self.room = room
         self.reader = reader
@@ -39,11 +39,12 @@ struct RoomRows {
 
     /// The root of the thread that an event is in. An edit or a reaction says of none, but is in the one of what it
     /// relates to.
-    func thread(_ relation: Relation, of position: StreamPosition) throws -> String? {
+    func thread(_ relation: Relation, of position: StreamPosition) throws -> EventID? {
         if relation.kind == Relation.thread { return relation.eventID }
         guard let place = try reader.location(of: relation.eventID), place.room == room.number
         else { return nil }
         return try reader[reader.keys.relation(room.number, place.position, position)]?.thread
+            .map { EventID(trusted: $0.raw) }
     }
 
     // MARK: Timeline
@@ -74,7 +75,7 @@ struct RoomRows {
             reverse: reverse
         ) { key, value in
             guard let position = key.u64(), let event = TimelineRow.event(in: value) else {
-                throw ReadFailure.doesNotOpen(roomID)
+                throw ReadFailure.doesNotOpen(roomID.raw)
             }
             return try body(Passing(position: StreamPosition(position), event: event, rows: self))
         }
@@ -84,13 +85,13 @@ struct RoomRows {
         let key = reader.keys.timeline(room.number, position).bytes
         return try reader.store.get(key, in: .state)?.withUnsafeBytes {
             guard let event = TimelineRow.event(in: $0) else {
-                throw ReadFailure.doesNotOpen(roomID)
+                throw ReadFailure.doesNotOpen(roomID.raw)
             }
             return try render(event, at: position)
         }
     }
 
-    func event(_ eventID: String) throws -> RenderedEvent? {
+    func event(_ eventID: EventID) throws -> RenderedEvent? {
         guard let place = try reader.location(of: eventID), place.room == room.number else {
             return nil
         }
@@ -102,7 +103,7 @@ struct RoomRows {
     /// Where a state row's event stands, to be rendered.
     private func passing(_ value: UnsafeRawBufferPointer) throws -> Passing {
         guard let (position, event) = StateRow.parts(of: value) else {
-            throw ReadFailure.doesNotOpen(roomID)
+            throw ReadFailure.doesNotOpen(roomID.raw)
         }
         return Passing(position: position, event: event, rows: self)
     }
@@ -120,7 +121,7 @@ struct RoomRows {
         case everything
         case members
         case allButMembers
-        case type(String)
+        case type(ByteString)
     }
 
     /// Current state events in the order of type and state key.
@@ -169,8 +170,8 @@ struct RoomRows {
 
     /// What a state key held right before `position`.
     func state(
-        _ type: String,
-        _ stateKey: String,
+        _ type: ByteString,
+        _ stateKey: ByteString,
         before position: StreamPosition
     ) throws -> RenderedEvent? {
         guard position.raw > 0 else { return nil }
@@ -180,7 +181,7 @@ struct RoomRows {
     }
 
     /// What a state key holds now.
-    func currentState(_ type: String, _ stateKey: String = "") throws -> RenderedEvent? {
+    func currentState(_ type: ByteString, _ stateKey: ByteString = "") throws -> RenderedEvent? {
         let key = reader.keys.currentState(room.number, type, stateKey).bytes
         return try reader.store.get(key, in: .state)?.withUnsafeBytes {
             try passing($0).render()
@@ -189,8 +190,8 @@ struct RoomRows {
 
     /// A state key as of `until`, exclusive; now when nil.
     func state(
-        _ type: String,
-        _ stateKey: String,
+        _ type: ByteString,
+        _ stateKey: ByteString,
         until: StreamPosition?
     ) throws -> RenderedEvent? {
         guard let until else { return try currentState(type, stateKey) }
@@ -199,8 +200,8 @@ struct RoomRows {
 
     // MARK: Histories
 
-    func memberships(of userID: String) throws -> [VisibilityTimeline.Change<Membership>] {
-        try reader.history(of: "m.room.member", userID, in: room).map {
+    func memberships(of userID: UserID) throws -> [VisibilityTimeline.Change<Membership>] {
+        try reader.history(of: "m.room.member", ByteString(userID), in: room).map {
             .init(at: $0.position.raw, Membership($0.row.word) ?? .leave)
         }
     }

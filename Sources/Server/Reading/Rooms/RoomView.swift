@@ -1,6 +1,7 @@
 import Homeserver
 package import MatrixModel
 package import MatrixRules
+import Primitives
 import Projections
 
 /// What an endpoint needs to know of a room beside what it shows of it: for evidence that a command
@@ -11,7 +12,7 @@ package struct RoomView: Sendable {
     private let room: RoomRow
     private let view: ReadView
 
-    fileprivate init?(_ roomID: String, _ view: ReadView) throws {
+    fileprivate init?(_ roomID: RoomID, _ view: ReadView) throws {
         rows = view.home(of: roomID)
         guard let room = try rows.room(roomID) else { return nil }
         self.room = room
@@ -23,8 +24,8 @@ package struct RoomView: Sendable {
 
     package var version: RoomVersion? { RoomVersion(rawValue: room.version) }
 
-    package func membership(of user: String) throws(MatrixError) -> Membership {
-        Membership(of: try content("m.room.member", user))
+    package func membership(of user: UserID) throws(MatrixError) -> Membership {
+        Membership(of: try content("m.room.member", ByteString(user)))
     }
 
     /// The first member who is in and whom `permits` takes, in the order of their IDs.
@@ -34,7 +35,7 @@ package struct RoomView: Sendable {
         try view.answering {
             var found: UserID?
             try rows.states(of: room, type: "m.room.member") { placed in
-                guard let user = placed.event.stateKey.flatMap({ UserID($0) }), permits(user),
+                guard let user = placed.event.stateKey.flatMap({ UserID($0.raw) }), permits(user),
                     Membership(ofContent: placed.event.clear[...]) == .join
                 else { return true }
                 found = user
@@ -53,7 +54,7 @@ package struct RoomView: Sendable {
         guard let create else { return nil }
         return RoomPower(
             create: try? JSONDocument(parsing: create.clear).root,
-            by: create.sender,
+            by: create.sender.raw,
             levels: try content("m.room.power_levels")
         )
     }
@@ -63,7 +64,10 @@ package struct RoomView: Sendable {
         try view.answering { try rows.head(room)?.isPublic ?? false }
     }
 
-    private func content(_ type: String, _ key: String = "") throws(MatrixError) -> JSONView? {
+    private func content(
+        _ type: ByteString,
+        _ key: ByteString = ""
+    ) throws(MatrixError) -> JSONView? {
         try view.answering {
             guard let event = try rows.state(type, key, in: room)?.event else { return nil }
             return try JSONDocument(parsing: event.clear).root
@@ -73,7 +77,7 @@ package struct RoomView: Sendable {
 
 extension ReadView {
     /// Nil where there is no such room.
-    package func room(_ roomID: String) throws(MatrixError) -> RoomView? {
+    package func room(_ roomID: RoomID) throws(MatrixError) -> RoomView? {
         try answering { try RoomView(roomID, self) }
     }
 }

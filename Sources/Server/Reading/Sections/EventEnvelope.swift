@@ -19,7 +19,7 @@ extension RoomRows {
     private func envelope(of rendered: RenderedEvent) throws -> [UInt8] {
         let place = StreamPosition(rendered.position)
         guard let event = try reader.event(at: place, in: room)?.event else { return [] }
-        func list(_ ids: [String]) -> JSONValue { .array(ids.map { .string($0) }) }
+        func list(_ ids: [EventID]) -> JSONValue { .array(ids.map { .string($0.raw) }) }
         var members: JSONValue = [
             "auth_events": list(event.authEvents),
             "depth": .integer(Int64(clamping: event.depth)),
@@ -28,13 +28,13 @@ extension RoomRows {
         ]
         // A room that is named by its create event is not named in it.
         if event.type != "m.room.create" || version?.roomIDIsCreateHash != true {
-            members["room_id"] = .string(roomID)
+            members["room_id"] = .string(roomID.raw)
         }
         let signature = JSONValue.Member(
-            event.signingKeyID,
+            event.signingKeyID.raw,
             .string(Base64.encode(event.signature))
         )
-        let server = String(UserID(trusted: event.sender).serverName)
+        let server = String(event.sender.serverName)
         members["signatures"] = .object([.init(server, .object([signature]))])
         return Array(members.serialized().dropFirst().dropLast())
     }

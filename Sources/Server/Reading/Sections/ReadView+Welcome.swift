@@ -81,7 +81,7 @@ extension ReadView {
             if membership != .join { section.timeline[place].membership = membership.word }
         }
         if section.isLimited { try builder.addRelations(to: &section.timeline) }
-        var heroes: [String] = []
+        var heroes: [UserID] = []
         if let members = welcome.firstMembers {
             heroes = RoomSummary.heroes(among: members, without: user)
             section.summary?.heroes = heroes
@@ -121,10 +121,10 @@ extension ReadView {
     ) throws -> RenderedEvent? {
         let changes = access.memberships
         guard let last = changes.last, last.position >= end.raw else {
-            return try access.rows.currentState("m.room.member", access.userID)
+            return try access.rows.currentState("m.room.member", ByteString(access.userID))
         }
         guard changes.count > 1 else { return nil }
-        return try access.rows.state("m.room.member", access.userID, before: end)
+        return try access.rows.state("m.room.member", ByteString(access.userID), before: end)
     }
 
     private func ephemeral(_ builder: SectionBuilder, _ head: RoomHeadRow) throws -> [[UInt8]] {
@@ -157,8 +157,7 @@ extension ReadView {
     ) throws -> RoomWelcome? {
         let request = SectionRequest(
             roomID: rows.roomID,
-            // No user has this ID.
-            requester: Requester(userID: "", deviceID: ""),
+            requester: Requester(userID: .nobody, deviceID: DeviceID(trusted: "")),
             standing: .joined(position: 0),
             window: SectionWindow(
                 since: nil,
@@ -199,11 +198,12 @@ extension ReadView {
         let introducesMembers =
             wishes.lazyLoadMembers && !wishes.isClosed && wishes.permits(room: rows.roomID)
         let stateEnd = builder.tellsStateAfter ? builder.range.upperBound : start
-        var heroes: [String: EventExtras] = [:]
+        var heroes: [UserID: EventExtras] = [:]
         let firstMembers = try builder.isNamed() ? nil : builder.heroCandidates()
         if introducesMembers {
             for (hero, _) in firstMembers ?? [] {
-                guard let event = try rows.state("m.room.member", hero, before: stateEnd),
+                guard
+                    let event = try rows.state("m.room.member", ByteString(hero), before: stateEnd),
                     wishes.permits(type: event.type, sender: event.sender)
                 else { continue }
                 let redaction = try event.redactedBy.flatMap(rows.event)

@@ -1,4 +1,5 @@
 import Homeserver
+import MatrixModel
 import MatrixRules
 import MultiRaft
 import Primitives
@@ -30,9 +31,9 @@ final class RoomTail: Sendable {
     fileprivate final class Company: Sendable {
         private struct Books: Sendable {
             /// Positions of followers' member events.
-            var followers: [String: UInt64] = [:]
+            var followers: [UserID: UInt64] = [:]
             /// Member events of those who speak.
-            var speakers: [String: RenderedEvent] = [:]
+            var speakers: [UserID: RenderedEvent] = [:]
             /// The room as push rules see it.
             var room: UnreadCounter.Room?
             /// The latest last.
@@ -44,7 +45,7 @@ final class RoomTail: Sendable {
         private static let toldBytesMax = 32 << 10
         private let books = Mutex(Books())
 
-        func follower(_ userID: String) -> Follower? {
+        func follower(_ userID: UserID) -> Follower? {
             books.withLock { books in
                 guard let member = books.followers[userID], let room = books.room else {
                     return nil
@@ -53,7 +54,7 @@ final class RoomTail: Sendable {
             }
         }
 
-        func add(_ userID: String, _ follower: Follower) {
+        func add(_ userID: UserID, _ follower: Follower) {
             books.withLock { books in
                 books.room = books.room ?? follower.room
                 if books.followers.count < Self.followersMax {
@@ -63,7 +64,7 @@ final class RoomTail: Sendable {
         }
 
         func speaker(
-            _ userID: String,
+            _ userID: UserID,
             _ read: () throws -> RenderedEvent?
         ) rethrows -> RenderedEvent? {
             if let known = books.withLock({ $0.speakers[userID] }) { return known }
@@ -95,11 +96,11 @@ final class RoomTail: Sendable {
         let span: Range<StreamPosition>
         let filter: FilterBox
         /// When it was written: events are so old as they were then.
-        let now: UInt64
+        let now: WallTime
         let section: [UInt8]
         /// What notifies somebody with the server's own rules who has read none of it.
         let unread: [UnreadPieces.Piece]
-        let exceptions: Set<String>
+        let exceptions: Set<UserID>
 
         /// An answer is longer than that on its way to a client.
         static let goodMilliseconds: UInt64 = 10
@@ -149,10 +150,10 @@ final class RoomTail: Sendable {
         fileprivate let stretch: Stretch
         let rows: RoomRows
 
-        func follower(_ userID: String) -> Follower? { stretch.company.follower(userID) }
+        func follower(_ userID: UserID) -> Follower? { stretch.company.follower(userID) }
 
         /// Notes who is in: where anybody comes or goes, another stretch begins.
-        func follow(_ userID: String, since member: UInt64, _ room: UnreadCounter.Room) {
+        func follow(_ userID: UserID, since member: UInt64, _ room: UnreadCounter.Room) {
             stretch.company.add(userID, Follower(member: member, room: room))
         }
 
@@ -168,9 +169,9 @@ final class RoomTail: Sendable {
         func keep(_ told: Told) { stretch.company.keep(told) }
 
         /// The member event of somebody who speaks in it, as it stands all along it.
-        func member(_ userID: String) throws -> RenderedEvent? {
+        func member(_ userID: UserID) throws -> RenderedEvent? {
             try stretch.company.speaker(userID) {
-                try rows.state("m.room.member", userID, before: stretch.end)
+                try rows.state("m.room.member", ByteString(userID), before: stretch.end)
             }
         }
     }
@@ -189,7 +190,7 @@ final class RoomTail: Sendable {
 
     /// The same for who has read nothing of the room, where somebody has before.
     fileprivate func view(
-        of roomID: String,
+        of roomID: RoomID,
         from lower: StreamPosition,
         to upper: StreamPosition,
         in view: ReadView
@@ -285,8 +286,7 @@ final class RoomTail: Sendable {
 /// The tails of rooms in which something happened lately. They hold opened content: empty it when keys are
 /// destroyed. Whoever fills a tail meanwhile fills one that nobody will find any more.
 final class RoomTails: Sendable {
-    /// By room ID.
-    private let kept: Mutex<RecentEntries<String, RoomTail>>
+    private let kept: Mutex<RecentEntries<RoomID, RoomTail>>
     private let judged: PushEventCache
 
     init(max: Int, judged: PushEventCache) {
@@ -306,7 +306,7 @@ final class RoomTails: Sendable {
     /// Nil where nobody has read of the room lately, or not everybody is told the same of the events between two
     /// places.
     func tail(
-        of roomID: String,
+        of roomID: RoomID,
         from lower: StreamPosition,
         to upper: StreamPosition,
         in view: ReadView

@@ -1,4 +1,5 @@
 import Homeserver
+import MatrixModel
 import MatrixRules
 import Primitives
 import Sync
@@ -25,11 +26,11 @@ final class RoomWelcome: Sendable {
     let redactions: [UInt64]
     let visibilities: [VisibilityTimeline.Change<HistoryVisibility>]
     /// Whose member events are among the state; nil where nobody's is added for one reader.
-    let introduced: Set<String>?
+    let introduced: Set<UserID>?
     /// Whom heroes are picked from; nil where the room has a name.
-    let firstMembers: [(userID: String, isPresent: Bool)]?
+    let firstMembers: [(userID: UserID, isPresent: Bool)]?
     /// Their member events, where they are told.
-    let heroes: [String: EventExtras]
+    let heroes: [UserID: EventExtras]
     /// As push rules see it.
     let judged: UnreadCounter.Room
 
@@ -41,8 +42,8 @@ final class RoomWelcome: Sendable {
         lowest: StreamPosition,
         visibilities: [VisibilityTimeline.Change<HistoryVisibility>],
         introducesMembers: Bool,
-        firstMembers: [(userID: String, isPresent: Bool)]?,
-        heroes: [String: EventExtras],
+        firstMembers: [(userID: UserID, isPresent: Bool)]?,
+        heroes: [UserID: EventExtras],
         judged: UnreadCounter.Room
     ) {
         self.room = room
@@ -56,8 +57,7 @@ final class RoomWelcome: Sendable {
         self.judged = judged
         timelineBytes = section.timeline.reduce(0) { $0 + $1.event.members.count }
         redactions = (section.state + heroes.values).compactMap { $0.redactedBecause?.position }
-        let members = section.state.filter { $0.event.type == "m.room.member" }
-        introduced = introducesMembers ? Set(members.compactMap(\.event.stateKey)) : nil
+        introduced = introducesMembers ? Set(section.state.compactMap(\.event.member)) : nil
     }
 
     /// Roughly what it takes in memory, in bytes.
@@ -75,7 +75,7 @@ struct PublicReceipts: Sendable {
     let lastReceipt: LogIndex
     let events: [[UInt8]]
     /// Who has some that only they may see.
-    let exceptions: Set<String>
+    let exceptions: Set<UserID>
 
     var cost: Int { events.reduce(256) { $0 + $1.count } + exceptions.count * 96 }
 }
@@ -83,7 +83,7 @@ struct PublicReceipts: Sendable {
 /// The welcomes of rooms that several came to lately. They hold opened content: empty it when keys are destroyed.
 final class RoomWelcomes: Sendable {
     struct Key: Hashable {
-        let roomID: String
+        let roomID: RoomID
         let filter: FilterBox
 
         static func == (a: Key, b: Key) -> Bool {
@@ -108,7 +108,7 @@ final class RoomWelcomes: Sendable {
     }
 
     private let books: Shards<Books>
-    private let receipts: Shards<RecentCosts<String, PublicReceipts>>
+    private let receipts: Shards<RecentCosts<RoomID, PublicReceipts>>
 
     /// - Parameter bytes: about how much memory to take at most.
     init(bytes: Int) {
@@ -134,7 +134,7 @@ final class RoomWelcomes: Sendable {
     }
 
     func receipts(
-        of roomID: String,
+        of roomID: RoomID,
         asOf lastReceipt: LogIndex,
         _ read: () throws -> PublicReceipts
     ) rethrows -> PublicReceipts {
@@ -151,5 +151,12 @@ final class RoomWelcomes: Sendable {
             books.round += 1
         }
         receipts.forEach { $0.removeAll() }
+    }
+}
+
+extension RenderedEvent {
+    /// The user whose membership this event sets, or nil if it is not a member event.
+    var member: UserID? {
+        type == "m.room.member" ? stateKey.map { UserID(trusted: $0.raw) } : nil
     }
 }

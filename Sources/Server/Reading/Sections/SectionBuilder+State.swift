@@ -35,12 +35,12 @@ extension SectionBuilder {
             var wanted = distinctSenders(page.events)
             // Whom a timeline's member events are about is not read from there.
             if isWhole, tellsStateAfter {
-                wanted += page.events.filter { $0.type == "m.room.member" }.compactMap(\.stateKey)
+                wanted += page.events.compactMap(\.member)
             }
             if isWhole { wanted.append(user) }
             // A sliding sync names them with their pictures.
             if request.filter.required == nil { wanted += section.summary?.heroes ?? [] }
-            var seen: Set<String> = []
+            var seen: Set<UserID> = []
             wanted = wanted.filter { seen.insert($0).inserted }
             try addMembers(wanted, to: &states, before: stateStart)
         }
@@ -79,7 +79,7 @@ extension SectionBuilder {
         to states: inout StateCollector,
         before start: StreamPosition
     ) throws {
-        func addRange(_ range: RoomRows.StateRange, _ type: String) throws {
+        func addRange(_ range: RoomRows.StateRange, _ type: ByteString) throws {
             let isOpen = type == RequiredState.any
             func add(_ event: RenderedEvent) -> Bool {
                 if !isOpen || required.names(event.type, event.stateKey ?? "", by: user) {
@@ -99,8 +99,9 @@ extension SectionBuilder {
                 try addRange(.type(entry.type), entry.type)
                 continue
             }
-            for stateKey in Set(entry.stateKeys.map { $0 == RequiredState.me ? user : $0 }).sorted()
-            {
+            for stateKey in Set(
+                entry.stateKeys.map { $0 == RequiredState.me ? ByteString(user) : $0 }
+            ).sorted() {
                 if let event = try latest(entry.type, stateKey, before: start) { states.add(event) }
             }
         }
@@ -108,8 +109,8 @@ extension SectionBuilder {
 
     /// What a state key holds is mostly what it held.
     private func latest(
-        _ type: String,
-        _ stateKey: String,
+        _ type: ByteString,
+        _ stateKey: ByteString,
         before start: StreamPosition
     ) throws -> RenderedEvent? {
         guard let now = try rows.currentState(type, stateKey) else { return nil }
@@ -125,7 +126,7 @@ extension SectionBuilder {
         var latest: [StateSlot: StreamPosition] = [:]
         for (position, row) in changes
         where request.filter.required?.wants(row.type, row.stateKey, by: user) ?? true {
-            latest[StateSlot(row.type, row.stateKey)] = position
+            latest[StateSlot(row.type.raw, row.stateKey.raw)] = position
         }
         for position in latest.values.sorted() {
             if let event = try rows.event(at: position) { states.add(event) }
@@ -135,13 +136,14 @@ extension SectionBuilder {
     /// Whoever speaks in the timeline, or gives the room its name, is introduced by their member
     /// event, as it stood before it; in a room that is new, so is the reader.
     private func addMembers(
-        _ wanted: [String],
+        _ wanted: [UserID],
         to states: inout StateCollector,
         before start: StreamPosition
     ) throws {
-        for sender in wanted where !states.holds("m.room.member", sender) {
+        for sender in wanted where !states.holds("m.room.member", ByteString(sender)) {
             let member =
-                try tail?.member(sender) ?? rows.state("m.room.member", sender, before: start)
+                try tail?.member(sender)
+                ?? rows.state("m.room.member", ByteString(sender), before: start)
             if let member { states.add(member) }
         }
     }

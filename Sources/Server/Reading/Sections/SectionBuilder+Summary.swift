@@ -50,7 +50,7 @@ extension SectionBuilder {
     }
 
     /// Whom anybody's heroes are among.
-    func heroCandidates() throws -> [(userID: String, isPresent: Bool)] {
+    func heroCandidates() throws -> [(userID: UserID, isPresent: Bool)] {
         // One of them may be the reader, who is none of their own.
         let most = RoomSummary.heroesMax + 1
         let members = try firstMembers(most)
@@ -59,17 +59,17 @@ extension SectionBuilder {
             ? present : present + members.filter { !$0.isPresent }.prefix(most)
     }
 
-    private func hasText(_ type: String, _ key: String) throws -> Bool {
+    private func hasText(_ type: ByteString, _ key: String) throws -> Bool {
         guard let event = try rows.currentState(type) else { return false }
         let content = try? JSONDocument(parsing: event.content).root
         return content?[key]?.string?.isEmpty == false
     }
 
     /// Members in the order in which they first appeared, enough of them to pick heroes from.
-    private func firstMembers(_ count: Int) throws -> [(userID: String, isPresent: Bool)] {
-        var found: [(userID: String, isPresent: Bool)] = []
+    private func firstMembers(_ count: Int) throws -> [(userID: UserID, isPresent: Bool)] {
+        var found: [(userID: UserID, isPresent: Bool)] = []
         var present = 0
-        var seen: Set<String> = [user]
+        var seen: Set = [ByteString(user)]
         var rowsLeft = 1_000
         try rows.reader.rows(rows.reader.keys.stateLog(rows.room.number)) { _, change in
             rowsLeft -= 1
@@ -78,7 +78,7 @@ extension SectionBuilder {
                 let membership = current.map { Membership(ofContent: $0.event.clear[...]) }
                 let isPresent = membership == .join || membership == .invite
                 if isPresent { present += 1 }
-                found.append((change.stateKey, isPresent))
+                found.append((UserID(trusted: change.stateKey.raw), isPresent))
             }
             return present < count && rowsLeft > 0
         }

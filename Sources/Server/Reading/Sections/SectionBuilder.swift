@@ -45,7 +45,7 @@ extension ReadView {
         // be theirs to see. And the room may know already what the account will hear: who was put
         // out sees what was said up to that, and nothing after.
         let user = request.requester.userID
-        let own = try rows.reader.state("m.room.member", user, in: rows.room)
+        let own = try rows.reader.state("m.room.member", ByteString(user), in: rows.room)
         let isIn = own.map { Membership(ofContent: $0.event.clear[...]) == .join } ?? false
         let settled = max(account, own?.position.raw ?? 0)
         let mayBeHidden = since == nil || !isIn || lower.raw <= settled
@@ -146,7 +146,7 @@ extension ReadView {
         var section = request.emptySection
         section.isTalk = true
         if let told, isUsual, told.section.count < request.window.timelineBytes,
-            now < told.now + RoomTail.Told.goodMilliseconds
+            now < told.now.adding(milliseconds: RoomTail.Told.goodMilliseconds)
         {
             section.told = told.section
         } else {
@@ -184,12 +184,12 @@ extension ReadView {
         _ events: ArraySlice<RoomTail.Event>,
         _ follower: RoomTail.Follower,
         _ tail: RoomTail.View,
-        at now: UInt64
+        at now: WallTime
     ) throws -> [UInt8]? {
-        var exceptions: Set<String> = []
+        var exceptions: Set<UserID> = []
         for each in events {
             exceptions.insert(each.event.sender)
-            for user in each.judged?.mentionedUsers ?? [] { exceptions.insert(user.raw) }
+            for user in each.judged?.mentionedUsers ?? [] { exceptions.insert(user) }
         }
         guard !exceptions.contains(request.requester.userID),
             let unread = try service.opened.unread.count(events, follower, tail, but: exceptions)
@@ -279,7 +279,7 @@ struct SectionBuilder {
     typealias StateChange = (position: StreamPosition, row: StateLogRow)
 
     var filter: SyncFilter { request.filter.filter }
-    var user: String { request.requester.userID }
+    var user: UserID { request.requester.userID }
     var isNew: Bool { request.window.since == nil }
     /// As it stands after the timeline, not before it.
     var tellsStateAfter: Bool { request.filter.stateForm.isAfter }

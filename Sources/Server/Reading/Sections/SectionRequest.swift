@@ -1,3 +1,4 @@
+import MatrixModel
 import MatrixRules
 import Primitives
 import Sync
@@ -29,7 +30,7 @@ struct SectionRequest: Sendable {
         case left(last: UInt64, wasIn: Bool)
     }
 
-    var roomID: String
+    var roomID: RoomID
     var requester: Requester
     var standing: Standing
     var window: SectionWindow
@@ -39,7 +40,7 @@ struct SectionRequest: Sendable {
     /// By these the unread events are counted, and what is not wanted is left out.
     var wishes: AccountCache.Wishes
     /// Who types, if that is news.
-    var typing: [String]?
+    var typing: [UserID]?
     /// Something of the room is told beside this: the section is wanted even when it is empty.
     var isExpected = false
 

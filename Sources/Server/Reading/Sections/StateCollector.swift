@@ -1,4 +1,5 @@
 import MatrixModel
+import Primitives
 import Sync
 
 /// State events of one section, each key once.
@@ -27,13 +28,13 @@ struct StateCollector {
         }
     }
 
-    mutating func holds(_ type: String, _ stateKey: String) -> Bool {
+    mutating func holds(_ type: ByteString, _ stateKey: ByteString) -> Bool {
         index()
-        return places?[StateSlot(type, stateKey)] != nil
+        return places?[StateSlot(type.raw, stateKey.raw)] != nil
     }
 
     private func name(_ event: RenderedEvent) -> StateSlot {
-        StateSlot(event.type, event.stateKey ?? "")
+        StateSlot(event.type.raw, event.stateKey?.raw ?? "")
     }
 
     /// Whole states are long and seldom looked into: indexed only when asked.

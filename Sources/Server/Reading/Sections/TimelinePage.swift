@@ -76,7 +76,7 @@ struct TimelinePage {
     }
 
     /// State by which a room is shown in a list: with it, its summary is told anew.
-    static func describesRoom(_ type: String) -> Bool {
+    static func describesRoom(_ type: ByteString) -> Bool {
         switch type {
         case "m.room.member", "m.room.name", "m.room.avatar", "m.room.canonical_alias": true
         default: false

@@ -13,34 +13,34 @@ import Synchronization
 final class RoomCards: Sendable {
     struct Nature: Sendable {
         /// Of the create event: a space has one.
-        let type: String?
+        let type: ByteString?
         let isEncrypted: Bool
     }
 
     private struct Card: Sendable {
         /// Read at this log index of the room's partition.
         let index: LogIndex
-        /// When something happened last that brings the room up, in milliseconds since 1970.
-        let bumpedAt: UInt64
+        /// When something happened last that brings the room up.
+        let bumpedAt: WallTime
         var nature: Nature?
     }
 
     /// Events passed over at most in search of the last that brings a room up.
     private static let rowsMax = 50
-    private let kept = Mutex(RecentEntries<String, Card>(max: 65_536))
+    private let kept = Mutex(RecentEntries<RoomID, Card>(max: 65_536))
 
     func removeAll() { kept.withLock { $0.removeAll() } }
 
-    func bumpedAt(_ rows: RoomRows) throws -> UInt64 {
+    func bumpedAt(_ rows: RoomRows) throws -> WallTime {
         var rowsLeft = Self.rowsMax
-        var bumpedAt: UInt64?
+        var bumpedAt: WallTime?
         try rows.timeline(from: .zero, to: .end, reverse: true) { passing in
             guard let glance = passing.glance, let time = glance.timestamp else { return true }
             rowsLeft -= 1
             bumpedAt = time
             return rowsLeft > 0 && !BumpingEvents.has(glance.typeText)
         }
-        return bumpedAt ?? 0
+        return bumpedAt ?? .zero
     }
 
     private func nature(_ rows: RoomRows) throws -> Nature {
@@ -50,7 +50,7 @@ final class RoomCards: Sendable {
         // No filter matches an over-long type, so the cache only needs to keep it over-long.
         let type = content?["type"]?.string?.utf8.prefix(identifierBytesMax + 1)
         return Nature(
-            type: type.map { String(decoding: $0, as: UTF8.self) },
+            type: type.map { ByteString(String(decoding: $0, as: UTF8.self)) },
             isEncrypted: try rows.reader.state("m.room.encryption", in: rows.room) != nil
         )
     }
@@ -59,7 +59,7 @@ final class RoomCards: Sendable {
     final class Look {
         private let view: ReadView
         private let listening: FeedListening
-        private let user: String
+        private let user: UserID
         private let standings: [RoomStanding]
         private let held: Set<PartitionID>
         /// By standing; made when first asked.
@@ -68,7 +68,7 @@ final class RoomCards: Sendable {
         init(
             _ view: ReadView,
             _ listening: FeedListening,
-            user: String,
+            user: UserID,
             _ standings: [RoomStanding],
             held: Set<PartitionID>
         ) {
@@ -79,13 +79,13 @@ final class RoomCards: Sendable {
             self.held = held
         }
 
-        func bumpedAt(_ number: Int) throws -> UInt64 {
+        func bumpedAt(_ number: Int) throws -> WallTime {
             let standing = standings[number]
             guard standing.membership == .join else {
                 let row = try view.home(of: user).membership(user, standing.roomID)
-                return row?.strippedState.map(\.originServerTimestamp).max() ?? 0
+                return row?.strippedState.map(\.originServerTimestamp).max() ?? .zero
             }
-            return try card(number)?.bumpedAt ?? 0
+            return try card(number)?.bumpedAt ?? .zero
         }
 
         func nature(_ number: Int) throws -> Nature {

@@ -7,22 +7,24 @@ import Sync
 
 /// Rooms that the user calls direct (`m.direct`): read when first asked.
 final class DirectRooms {
-    private let user: String
+    private let user: UserID
     private let view: ReadView
-    private var rooms: Set<String>?
+    private var rooms: Set<RoomID>?
 
-    init(_ user: String, _ view: ReadView) {
+    init(_ user: UserID, _ view: ReadView) {
         self.user = user
         self.view = view
     }
 
-    func holds(_ roomID: String) throws -> Bool {
+    func holds(_ roomID: RoomID) throws -> Bool {
         if let rooms { return rooms.contains(roomID) }
-        let content = try view.accountData(user, "", "m.direct")
+        let content = try view.accountData(user, nil, "m.direct")
         let root = content.flatMap { try? JSONDocument(parsing: $0).root }
         let listed = root?.members.flatMap { $0.value.elements.compactMap(\.string) } ?? []
         // A longer string is not a room ID, and is costly to hash.
-        let rooms = Set(listed.filter { $0.utf8.count <= identifierBytesMax })
+        let rooms = Set(
+            listed.lazy.filter { $0.utf8.count <= identifierBytesMax }.map(RoomID.init(trusted:))
+        )
         self.rooms = rooms
         return rooms.contains(roomID)
     }
@@ -65,11 +67,11 @@ extension SlidingFetch {
 
     /// Returns those of `roomIDs` that the client knows and that `scope` includes.
     private func roomsInScope(
-        _ roomIDs: [String],
+        _ roomIDs: [RoomID],
         _ rooms: ToldRooms,
         _ draft: Draft,
         _ scope: SlidingWishes.Scope
-    ) -> Set<String> {
+    ) -> Set<RoomID> {
         let candidates = Set(roomIDs.filter { rooms[$0] != nil })
         if scope.isEverything || candidates.isEmpty { return candidates }
         let included = base.account.standings.enumerated().filter { number, standing in

@@ -18,7 +18,7 @@ extension SlidingFetch {
         var common: Wish?
         /// Else by standing.
         var wishes: [Wish?] = []
-        var counts: [(name: String, count: Int)] = []
+        var counts: [(name: ByteString, count: Int)] = []
 
         subscript(_ standing: Int) -> Wish? { common ?? wishes[standing] }
     }

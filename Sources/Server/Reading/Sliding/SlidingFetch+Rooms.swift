@@ -28,9 +28,9 @@ extension SlidingFetch {
             ways.append(way)
         }
         if isAsBefore, let known { return known.rooms }
-        var told: [(roomID: String, way: ToldRooms.Way?)] = []
+        var told: [(roomID: RoomID, way: ToldRooms.Way?)] = []
         // Of more than a position can name, the last are told again: none that is wanted, as long as there are others.
-        var unwanted: [(roomID: String, way: ToldRooms.Way?)] = []
+        var unwanted: [(roomID: RoomID, way: ToldRooms.Way?)] = []
         told.reserveCapacity(present.count)
         for (room, way) in zip(present, ways) {
             let roomID = base.account.standings[room.standing].roomID
@@ -209,7 +209,7 @@ extension SlidingFetch {
         room.name = text(try rows.currentState("m.room.name"), "name")
         room.avatar = text(try rows.currentState("m.room.avatar"), "url")
         room.heroes = try (room.section.summary?.heroes ?? []).map { hero in
-            let member = try rows.currentState("m.room.member", hero)
+            let member = try rows.currentState("m.room.member", ByteString(hero))
             return SlidingRoom.Hero(
                 userID: hero,
                 name: text(member, "displayname"),
@@ -282,7 +282,7 @@ extension SlidingFetch {
                     position: standing.position,
                     eventID: row.eventID,
                     type: "m.room.member",
-                    stateKey: user,
+                    stateKey: ByteString(user),
                     sender: row.sender,
                     timestamp: view.now(),
                     redacts: nil,

@@ -22,7 +22,7 @@ struct SlidingFetch {
     }
 
     var view: ReadView { base.view }
-    var user: String { base.user }
+    var user: UserID { base.user }
     private var service: ReadService { base.view.service }
     private var standings: [RoomStanding] { base.account.standings }
 
@@ -35,15 +35,15 @@ struct SlidingFetch {
         let choice: Choice
         var items: SyncFetch.AccountItems
         var body: SlidingBody
-        var receipts: [(roomID: String, event: [UInt8])] = []
+        var receipts: [(roomID: RoomID, event: [UInt8])] = []
         /// Rooms that the client learns of by this answer.
-        var initial: [String] = []
+        var initial: [RoomID] = []
     }
 
     func compose(holding held: Set<PartitionID>) throws -> SyncFetch.Answer {
         if let known, known.stream.account > base.applied(base.sync.account) {
             // Which rooms the client is in, it knows better. Nothing is told, nothing taken back.
-            return answer(known.text, SlidingBody(now: 0, lists: []), SlidingExtensions())
+            return answer(known.text, SlidingBody(now: .zero, lists: []), SlidingExtensions())
         }
         let typing = service.feed.typingNews(
             base.listening.subscription,

@@ -8,9 +8,9 @@ import Sync
 /// Whom a device has a reason to look up again: who has other devices, who came into an encrypted room, and who
 /// shares none any more.
 struct DeviceLists {
-    private(set) var changed: Set<String> = []
+    private(set) var changed: Set<UserID> = []
     /// With the rooms that they are out of: their accounts may not have heard yet.
-    private(set) var departed: [String: Set<String>] = [:]
+    private(set) var departed: [UserID: Set<RoomID>] = [:]
 
     var isEmpty: Bool { changed.isEmpty && departed.isEmpty }
 
@@ -33,15 +33,15 @@ struct DeviceLists {
         if changes.contains(where: { $0.row.type == "m.room.encryption" }) {
             return try noteEverybody(in: room)
         }
-        for user in Set(changes.filter { $0.row.type == "m.room.member" }.map(\.row.stateKey)) {
-            guard let event = try reader.state("m.room.member", user, in: room.room)?.event else {
+        for key in Set(changes.filter { $0.row.type == "m.room.member" }.map(\.row.stateKey)) {
+            guard let event = try reader.state("m.room.member", key, in: room.room)?.event else {
                 continue
             }
-            note(user, Membership(ofContent: event.clear[...]), in: room.roomID)
+            note(UserID(trusted: key.raw), Membership(ofContent: event.clear[...]), in: room.roomID)
         }
     }
 
-    private mutating func note(_ user: String, _ membership: Membership?, in roomID: String) {
+    private mutating func note(_ user: UserID, _ membership: Membership?, in roomID: RoomID) {
         switch membership {
         case .join, .invite: changed.insert(user)
         case .leave, .ban: noteDeparted(user, from: roomID)
@@ -49,7 +49,7 @@ struct DeviceLists {
         }
     }
 
-    private mutating func noteDeparted(_ user: String, from roomID: String) {
+    private mutating func noteDeparted(_ user: UserID, from roomID: RoomID) {
         guard departed.count < Self.departedMax || departed[user] != nil else { return }
         departed[user, default: []].insert(roomID)
     }
@@ -58,7 +58,7 @@ struct DeviceLists {
         try room.reader.states(of: room.room, type: "m.room.member") { member in
             let membership = Membership(ofContent: member.event.clear[...])
             if membership == .join || membership == .invite {
-                changed.insert(member.event.stateKey ?? "")
+                changed.insert(UserID(trusted: member.event.stateKey?.raw ?? ""))
             }
             return true
         }
@@ -71,9 +71,9 @@ struct DeviceLists {
         guard try reader.state("m.room.encryption", "", in: room.room, at: last) != nil else {
             return
         }
-        var changedSince: [String] = []
+        var changedSince: [UserID] = []
         try reader.states(of: room.room, type: "m.room.member") { member in
-            let user = member.event.stateKey ?? ""
+            let user = UserID(trusted: member.event.stateKey?.raw ?? "")
             if member.position > last {
                 changedSince.append(user)
             } else if Membership(ofContent: member.event.clear[...]) == .join {
@@ -82,7 +82,12 @@ struct DeviceLists {
             return departed.count < Self.departedMax
         }
         for user in changedSince where departed.count < Self.departedMax {
-            let earlier = try reader.state("m.room.member", user, in: room.room, at: last)
+            let earlier = try reader.state(
+                "m.room.member",
+                ByteString(user),
+                in: room.room,
+                at: last
+            )
             if earlier?.row.word == "join" { noteDeparted(user, from: room.roomID) }
         }
     }
@@ -92,9 +97,9 @@ struct DeviceLists {
     ///   - rooms: where the user is.
     func write(
         into section: inout DeviceSection,
-        for user: String,
-        news: [String],
-        in rooms: Set<String>,
+        for user: UserID,
+        news: [UserID],
+        in rooms: Set<RoomID>,
         _ view: ReadView
     ) throws {
         var changed = changed

@@ -24,7 +24,7 @@ struct PreparedSync: Sendable {
     let fullState: Bool
     let timeout: UInt64
     /// When it came (`Currency.now`).
-    let began: UInt64
+    let began: MonotonicTime
 
     /// Whether it is kept until there is something to tell.
     var mayWait: Bool { since != nil && !fullState && timeout > 0 }
@@ -117,7 +117,7 @@ struct SyncRest: Sendable {
     enum Idle: Sendable {
         /// What it was told of its keys.
         case sync(DeviceSection)
-        case sliding(SlidingRequest, lists: [(name: String, count: Int)], SlidingExtensions)
+        case sliding(SlidingRequest, lists: [(name: ByteString, count: Int)], SlidingExtensions)
     }
 
     /// The token it was given.
@@ -130,9 +130,9 @@ struct SyncRest: Sendable {
     var body: [UInt8] {
         switch idle {
         case .sync(let device):
-            SyncBody(now: 0, reserving: 64).finish(nextBatch: next, device)
+            SyncBody(now: .zero, reserving: 64).finish(nextBatch: next, device)
         case .sliding(_, let lists, let extensions):
-            SlidingBody(now: 0, lists: lists).finish(position: next, extensions)
+            SlidingBody(now: .zero, lists: lists).finish(position: next, extensions)
         }
     }
 
@@ -240,7 +240,7 @@ extension ReadService {
         }
         // Each user's client stores its own copy: those who ask for the same are told the same.
         let common = FilterCache.Key(
-            text: String(decoding: content, as: UTF8.self),
+            text: ByteString(String(decoding: content, as: UTF8.self)),
             owner: "*",
             stateForm: request.stateForm
         )
@@ -279,8 +279,8 @@ extension ReadService {
 
     private static func filterKey(_ text: String, _ request: SyncRequest) -> FilterCache.Key {
         FilterCache.Key(
-            text: text,
-            owner: isInline(text) ? "" : request.requester.userID,
+            text: ByteString(text),
+            owner: isInline(text) ? "" : ByteString(request.requester.userID),
             stateForm: request.stateForm
         )
     }
@@ -392,15 +392,15 @@ extension ReadService {
 
 extension ReadView {
     /// The user's own rules with the index that set them; nil while they changed nothing.
-    func pushRules(of user: String) throws -> (version: LogIndex, rules: PushRules)? {
-        let stored = try storedAccountData(user, "", "m.push_rules")
+    func pushRules(of user: UserID) throws -> (version: LogIndex, rules: PushRules)? {
+        let stored = try storedAccountData(user, nil, "m.push_rules")
         guard let content = stored.value else { return nil }
         // Rules that cannot be read leave the defaults: they must not keep anybody from syncing.
         let view = try? JSONDocument(parsing: content).root
-        return (stored.index, PushRules(user: UserID(trusted: user), stored: view))
+        return (stored.index, PushRules(user: user, stored: view))
     }
 
-    fileprivate func standings(of user: String) throws -> RoomStandings {
+    fileprivate func standings(of user: UserID) throws -> RoomStandings {
         RoomStandings(
             try home(of: user).memberships(user).map { roomID, row in
                 RoomStanding(
@@ -417,7 +417,7 @@ extension ReadView {
         )
     }
 
-    func wishes(of user: String) throws -> AccountCache.Wishes {
+    func wishes(of user: UserID) throws -> AccountCache.Wishes {
         let own = try pushRules(of: user)
         let ignored = try ignored(by: user)
         return AccountCache.Wishes(
@@ -429,12 +429,14 @@ extension ReadView {
     }
 
     /// Whom a user ignores. But for state, nothing they send is shown.
-    func ignored(by user: String) throws -> Stored<Set<String>> {
-        let stored = try storedAccountData(user, "", "m.ignored_user_list")
+    func ignored(by user: UserID) throws -> Stored<Set<UserID>> {
+        let stored = try storedAccountData(user, nil, "m.ignored_user_list")
         let content = stored.value.flatMap { try? JSONDocument(parsing: $0).root }
         let keys = content?["ignored_users"].map { $0.members.map(\.key) } ?? []
         // A longer string is not a user ID, and is costly to hash.
-        let users = keys.filter { $0.utf8.count <= identifierBytesMax }
+        let users = keys.lazy.filter { $0.utf8.count <= identifierBytesMax }.map(
+            UserID.init(trusted:)
+        )
         return Stored(value: Set(users).subtracting([user]), index: stored.index)
     }
 }
@@ -449,15 +451,10 @@ struct SyncHeld: Error {
 final class FilterCache: Sendable {
     struct Key: Hashable {
         /// The filter itself, or its ID.
-        let text: String
+        let text: ByteString
         /// Whose ID it is; empty for a filter itself, `*` for one that was stored.
-        let owner: String
+        let owner: ByteString
         let stateForm: StateForm
-
-        /// By bytes, as filters tell types apart.
-        static func == (a: Key, b: Key) -> Bool {
-            a.text.sameBytes(as: b.text) && a.owner == b.owner && a.stateForm == b.stateForm
-        }
     }
 
     private let kept = Mutex(RecentCosts<Key, FilterBox>(max: 16 << 20))

@@ -22,7 +22,7 @@ struct SyncFetch {
     private let reach: [LogIndex]
 
     private var service: ReadService { view.service }
-    var user: String { sync.requester.userID }
+    var user: UserID { sync.requester.userID }
     var filter: SyncFilter { sync.filter.filter }
 
     init(
@@ -127,7 +127,7 @@ struct SyncFetch {
         var body = SyncBody(now: service.now(), reserving: isFirst ? firstBytes : 1_536)
         body.add(items.global.filter { filter.accountData.permits(type: $0.type) })
         let presence = try addPresence(plan, to: &body)
-        var typists: [String: [String]] = [:]
+        var typists: [RoomID: [UserID]] = [:]
         if !filter.ephemeral.isClosed, filter.ephemeral.permits(type: "m.typing") {
             for room in typing.rooms { typists[room.roomID] = room.userIDs }
         }
@@ -189,7 +189,7 @@ struct SyncFetch {
         var activities = [FeedActivity](repeating: .unknown, count: account.standings.count)
         guard let since else { return activities }
         var numbers: [Int] = []
-        var rooms: [(roomID: String, partition: PartitionID, since: LogIndex)] = []
+        var rooms: [(roomID: RoomID, partition: PartitionID, since: LogIndex)] = []
         for (home, applied) in zip(account.rooms.value.homes, reach) {
             guard let known = since[home.partition], known < applied else { continue }
             for number in home.rooms {
@@ -210,7 +210,7 @@ struct SyncFetch {
         _ plan: SyncPlan,
         _ known: [FeedActivity],
         _ items: inout AccountItems,
-        _ typists: inout [String: [String]],
+        _ typists: inout [RoomID: [UserID]],
         holding held: Set<PartitionID>,
         to body: inout SyncBody
     ) throws -> Set<Int> {
@@ -276,7 +276,7 @@ struct SyncFetch {
         _ standing: RoomStanding,
         _ window: SectionWindow,
         _ changed: [AccountDataItem],
-        _ typing: [String]?,
+        _ typing: [UserID]?,
         to body: inout SyncBody
     ) throws -> Bool {
         let section = try holdingOnFailure(standing) {
@@ -372,7 +372,7 @@ struct SyncFetch {
 
     struct AccountItems {
         var global: [AccountDataItem] = []
-        var byRoom: [String: [AccountDataItem]] = [:]
+        var byRoom: [RoomID: [AccountDataItem]] = [:]
     }
 
     /// Items set since the token, all of them in a first sync, `m.push_rules` then in any case.
@@ -385,16 +385,18 @@ struct SyncFetch {
             try plan.accountSince.map { try reader.accountData(user, since: $0) }
             ?? reader.accountData(user)
         for (roomID, type, row) in set where row.index <= plan.accountUntil {
-            if roomID.isEmpty, type == "m.push_rules" {
+            if roomID == nil, type == "m.push_rules" {
                 hasRules = true
                 continue
             }
             let binding = ItemBinding.accountData(user, roomID, type)
             guard let content = try view.opener.open(row.sealed, for: binding) else { continue }
             let item = AccountDataItem(type: type, content: content)
-            if roomID.isEmpty {
+            guard let roomID else {
                 items.global.append(item)
-            } else if filter.roomAccountData.permits(type: type),
+                continue
+            }
+            if filter.roomAccountData.permits(type: type),
                 filter.roomAccountData.permits(room: roomID)
             {
                 items.byRoom[roomID, default: []].append(item)
@@ -403,7 +405,7 @@ struct SyncFetch {
         if hasRules || plan.accountSince == nil {
             let rules =
                 try view.pushRules(of: user)?.rules
-                ?? PushRules(defaultsFor: UserID(trusted: user))
+                ?? PushRules(defaultsFor: user)
             items.global.append(
                 AccountDataItem(type: "m.push_rules", content: rules.content.serialized())
             )
@@ -412,7 +414,7 @@ struct SyncFetch {
     }
 
     /// All account data of one room.
-    func roomData(of roomID: String) throws -> [AccountDataItem] {
+    func roomData(of roomID: RoomID) throws -> [AccountDataItem] {
         let wanted = filter.roomAccountData
         guard !wanted.isClosed, wanted.permits(room: roomID) else { return [] }
         return try view.reader(sync.account).accountData(user, roomID).compactMap { type, row in
@@ -450,14 +452,19 @@ struct SyncFetch {
                 )
             )
         }
-        if !events.contains(where: { $0.stateKey == user && $0.type == "m.room.member" }),
+        if !events.contains(where: { $0.stateKey == ByteString(user) && $0.type == "m.room.member" }
+        ),
             let own = try room?.event(at: row.position)
         {
             events.append(own)
         }
         // Who invites, with name and picture: a room without a name is called by them.
         if row.sender != user,
-            let inviter = try room?.state("m.room.member", row.sender, before: row.position)
+            let inviter = try room?.state(
+                "m.room.member",
+                ByteString(row.sender),
+                before: row.position
+            )
         {
             events.insert(inviter, at: max(0, events.count - 1))
         }

@@ -1,4 +1,5 @@
 package import MatrixModel
+import Primitives
 package import Sync
 import Synchronization
 
@@ -138,5 +139,5 @@ package struct SyncRequest: Sendable {
 struct SyncPlace: Hashable, Sendable {
     let device: Requester
     /// Nil for the sync of all rooms.
-    let connection: String?
+    let connection: ByteString?
 }

@@ -13,8 +13,8 @@ import Synchronization
 /// started counts the same, but for what lies more than `rowsMax` back.
 final class UnreadCounter: Sendable {
     private struct Key: Hashable {
-        let userID: String
-        let roomID: String
+        let userID: UserID
+        let roomID: RoomID
     }
 
     private struct Entry {
@@ -41,7 +41,7 @@ final class UnreadCounter: Sendable {
         mutating func take(
             _ receipts: ReadPositions,
             _ count: (
-                _ read: ReadPositions, _ threads: Set<String>,
+                _ read: ReadPositions, _ threads: Set<ByteString>,
                 _ from: StreamPosition, _ to: StreamPosition
             ) throws -> UnreadScan.Found
         ) throws -> Bool {
@@ -60,7 +60,7 @@ final class UnreadCounter: Sendable {
         /// Whether the user is taken to have read a thread for something that they said and have taken back.
         func restsOn(_ redacted: [StreamPosition]) -> Bool {
             redacted.contains { position in
-                (["main"] + read.threads.keys).contains {
+                (["main"] + read.threads.keys.map { ByteString($0) }).contains {
                     read[$0] == position.raw && receipts[$0] != position.raw
                 }
             }
@@ -115,7 +115,7 @@ final class UnreadCounter: Sendable {
     ///   - tail: where the newest events are known.
     ///   - pool: The work that remains for the whole request, if the request has a limit.
     func count(
-        for userID: String,
+        for userID: UserID,
         _ wishes: AccountCache.Wishes,
         in rows: RoomRows,
         _ room: Room,
@@ -134,7 +134,7 @@ final class UnreadCounter: Sendable {
         func scan(
             _ read: ReadPositions,
             after counted: UnreadScan.Counted? = nil,
-            in threads: Set<String>? = nil
+            in threads: Set<ByteString>? = nil
         ) -> UnreadScan {
             UnreadScan(
                 for: userID,
@@ -202,7 +202,7 @@ final class UnreadCounter: Sendable {
     /// The same for all of a room whose reader is in it and is counted for the first time, with what others were
     /// told where that is enough.
     func count(
-        for userID: String,
+        for userID: UserID,
         _ wishes: AccountCache.Wishes,
         in rows: RoomRows,
         _ room: Room,
@@ -280,7 +280,7 @@ final class UnreadCounter: Sendable {
 
     /// Returns how far a user has read a room, according to their receipts and to the events that
     /// they had sent when the room was last counted.
-    func readPositions(of userID: String, in rows: RoomRows) throws -> ReadPositions {
+    func readPositions(of userID: UserID, in rows: RoomRows) throws -> ReadPositions {
         let key = Key(userID: userID, roomID: rows.roomID)
         let known = entries.withLock(of: key) { $0.find(key) }
         return try receipts(of: userID, in: rows, addedTo: known?.read)
@@ -294,7 +294,7 @@ final class UnreadCounter: Sendable {
     ///   - usual: What notifies most in the range, whose first event is there. The reader is none of those who spoke
     ///     or were mentioned.
     func count(
-        for userID: String,
+        for userID: UserID,
         _ wishes: AccountCache.Wishes,
         _ follower: RoomTail.Follower,
         in range: Range<StreamPosition>,
@@ -346,11 +346,9 @@ final class UnreadCounter: Sendable {
         _ events: ArraySlice<RoomTail.Event>,
         _ follower: RoomTail.Follower,
         _ tail: RoomTail.View,
-        but exceptions: Set<String>
+        but exceptions: Set<UserID>
     ) throws -> [UnreadPieces.Piece]? {
-        // No user has this ID, though anybody may be mentioned by it.
-        let nobody = ""
-        guard !exceptions.contains(nobody) else { return nil }
+        guard !exceptions.contains(.nobody) else { return nil }
         let usual = AccountCache.Wishes(
             version: .zero,
             rules: .defaults,
@@ -358,11 +356,11 @@ final class UnreadCounter: Sendable {
             ignored: []
         )
         let unread = ReadPositions(everything: 0)
-        return try scan(for: nobody, usual, follower, tail, read: unread).count(events).pieces
+        return try scan(for: .nobody, usual, follower, tail, read: unread).count(events).pieces
     }
 
     private func scan(
-        for userID: String,
+        for userID: UserID,
         _ wishes: AccountCache.Wishes,
         _ follower: RoomTail.Follower,
         _ tail: RoomTail.View,
@@ -382,7 +380,7 @@ final class UnreadCounter: Sendable {
     }
 
     private func receipts(
-        of userID: String,
+        of userID: UserID,
         in rows: RoomRows,
         addedTo base: ReadPositions? = nil
     ) throws -> ReadPositions {
@@ -398,7 +396,7 @@ final class UnreadCounter: Sendable {
     }
 
     /// What was sent before the user came in counts as read.
-    private func lastJoin(of userID: String, in rows: RoomRows) throws -> UInt64 {
+    private func lastJoin(of userID: UserID, in rows: RoomRows) throws -> UInt64 {
         Self.lastJoin(try rows.memberships(of: userID))
     }
 
@@ -423,7 +421,7 @@ final class UnreadCounter: Sendable {
         let levels = try rows.currentState("m.room.power_levels")
         let create = try rows.currentState("m.room.create")
         let power = create.flatMap {
-            RoomPower(create: content($0), by: $0.sender, levels: content(levels))
+            RoomPower(create: content($0), by: $0.sender.raw, levels: content(levels))
         }
         let made = Room(
             push: PushRoom(memberCount: Int(head.counts.joined), power: power),

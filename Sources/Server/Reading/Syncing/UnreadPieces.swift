@@ -64,7 +64,7 @@ package struct UnreadPieces: Sendable {
     }
 
     /// Takes back what was counted in threads that are read by now, `main` or their roots.
-    mutating func clear(_ threads: Set<String>) {
+    mutating func clear(_ threads: Set<ByteString>) {
         guard !threads.isEmpty else { return }
         for place in pieces.indices { pieces[place].counts.clear(threads) }
     }

@@ -15,7 +15,7 @@ struct UnreadScan {
         var pieces: [UnreadPieces.Piece] = []
         var read: ReadPositions
         /// Threads the user spoke in, `main` among them: what came before that is read.
-        var spoken: Set<String> = []
+        var spoken: Set<ByteString> = []
         /// What was taken back of an earlier count.
         var redacted: [StreamPosition] = []
 
@@ -30,13 +30,13 @@ struct UnreadScan {
         let end: StreamPosition
     }
 
-    private let userID: String
+    private let userID: UserID
     private let wishes: AccountCache.Wishes
     private let rows: RoomRows
     private let room: PushRoom
     private let events: PushEventCache
     private let counted: Counted?
-    private let threads: Set<String>?
+    private let threads: Set<ByteString>?
     private var rowsLeft: Int
     private let budget: UnreadBudget
     private var found: Found
@@ -48,14 +48,14 @@ struct UnreadScan {
     ///   - threads: Count these only, `main` or their roots; nil for all.
     ///   - rowsMax: Events that are looked at; beyond them the count stays what it is.
     init(
-        for userID: String,
+        for userID: UserID,
         _ wishes: AccountCache.Wishes,
         in rows: RoomRows,
         _ room: PushRoom,
         _ events: PushEventCache,
         read: ReadPositions,
         after counted: Counted?,
-        in threads: Set<String>?,
+        in threads: Set<ByteString>?,
         rowsMax: Int,
         budget: UnreadBudget = UnreadBudget()
     ) {
@@ -126,11 +126,11 @@ struct UnreadScan {
 
     private mutating func take(
         _ position: StreamPosition,
-        thread root: String?,
+        thread root: EventID?,
         isOwn: Bool,
         _ event: () throws -> (RenderedEvent, PushEvent?)
     ) throws -> Bool {
-        let thread = root ?? "main"
+        let thread = root.map { ByteString($0) } ?? "main"
         if isOwn {
             found.read.read(to: position.raw, thread: thread)
             found.spoken.insert(thread)
@@ -203,11 +203,11 @@ final class PushEventCache: Sendable {
         if let known = kept.withLock({ $0.find(key) }) { return known }
         guard let content = try? JSONDocument(parsing: event.content).root else { return nil }
         let made = PushEvent(
-            type: event.type,
-            sender: UserID(trusted: event.sender),
-            roomID: RoomID(trusted: rows.roomID),
-            stateKey: event.stateKey,
-            eventID: EventID(trusted: event.eventID),
+            type: event.type.raw,
+            sender: event.sender,
+            roomID: rows.roomID,
+            stateKey: event.stateKey?.raw,
+            eventID: event.eventID,
             content: content
         )
         kept.withLock { $0.keep(made, key, cost: parsedCost(event.content.count)) }

@@ -10,7 +10,7 @@ import Sync
 struct UsualNews: Sendable {
     struct Event: Sendable {
         let position: StreamPosition
-        let thread: String?
+        let thread: EventID?
         let highlights: Bool
     }
 
@@ -26,10 +26,7 @@ struct UsualNews: Sendable {
     /// Newest first.
     private(set) var events: [Event] = []
     /// Where those who spoke or were mentioned last did or were: what is before that notifies them otherwise.
-    private(set) var exceptions: [String: UInt64] = [:]
-
-    /// Nobody has this ID, though anybody may be mentioned by it.
-    private static let nobody = ""
+    private(set) var exceptions: [UserID: UInt64] = [:]
 
     /// - Parameters:
     ///   - rowsMin: So many rows are gone over, though somebody asked for less.
@@ -73,9 +70,9 @@ struct UsualNews: Sendable {
         else { return true }
         let event = try passing.render()
         let judged = parsed.parsed(event, in: rows)
-        let people = [event.sender] + (judged?.mentionedUsers ?? []).map(\.raw)
+        let people = [event.sender] + (judged?.mentionedUsers ?? [])
         guard events.count < Self.eventsMax, exceptions.count + people.count <= Self.eventsMax,
-            !people.contains(Self.nobody),
+            !people.contains(.nobody),
             budget.spend(UnreadBudget.parsingWork(bytes: event.content.count))
         else {
             isFull = true
@@ -85,7 +82,7 @@ struct UsualNews: Sendable {
             exceptions[person] = event.position
         }
         guard let judged else { return true }
-        let recipient = PushRecipient(UserID(trusted: Self.nobody))
+        let recipient = PushRecipient(.nobody)
         let outcome = PushRuleSet.defaults.evaluate(judged, in: room, for: recipient)
         if outcome.notifies {
             events.append(
@@ -100,7 +97,7 @@ struct UsualNews: Sendable {
     }
 
     /// What notifies one of them. Nil where that is not known from here.
-    func pieces(for userID: String, having read: ReadPositions) -> [UnreadPieces.Piece]? {
+    func pieces(for userID: UserID, having read: ReadPositions) -> [UnreadPieces.Piece]? {
         let unread = StreamPosition(read.floor).next
         guard start <= unread || reachesAll, exceptions[userID] ?? 0 <= read.floor else {
             return nil
@@ -118,4 +115,10 @@ struct UsualNews: Sendable {
 
     /// Roughly what it takes in memory, in bytes.
     var cost: Int { 256 + events.count * 48 + exceptions.count * 96 }
+}
+
+extension UserID {
+    /// A reader that is not any user, for results that are computed once and shared by all users.
+    /// No account has this ID, but an event can still mention it.
+    static let nobody = UserID(trusted: "")
 }

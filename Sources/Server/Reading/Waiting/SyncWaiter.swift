@@ -42,7 +42,7 @@ package final class SyncWaiter: Sendable {
     private let limits: Limits
     private struct Table: Sendable {
         /// By user, oldest first.
-        var polls: [String: [Poll]] = [:]
+        var polls: [UserID: [Poll]] = [:]
         /// Of each device's last few connections, the latest last: it may name a new one with each request.
         var devices = RecentEntries<Requester, [Connection]>(max: 16_384)
 
@@ -61,19 +61,19 @@ package final class SyncWaiter: Sendable {
     private struct Connection: Sendable {
         static let perDeviceMax = 4
 
-        let name: String?
+        let name: ByteString?
         let told: Told
     }
 
     /// When a device was last told something, and where that left it.
     private struct Told: Sendable {
-        let time: UInt64
+        let time: WallTime
         let rest: SyncRest?
     }
 
     private let table = Mutex(Table())
     /// Polls that came too soon, by the millisecond in which they are looked at, together.
-    private let paused = Mutex<[UInt64: [(Poll, Told)]]>([:])
+    private let paused = Mutex<[WallTime: [(Poll, Told)]]>([:])
 
     /// - Parameters:
     ///   - executeAll: does what `execute` does, for many jobs at a time.
@@ -86,14 +86,16 @@ package final class SyncWaiter: Sendable {
         executeAll: ReadService.ExecuteAll? = nil,
         schedule: @escaping Schedule,
         worked: (@Sendable () -> UInt64)? = nil,
-        spent: @escaping @Sendable (_ user: String, _ nanoseconds: UInt64) -> Void = { _, _ in }
+        spent: @escaping @Sendable (_ user: UserID, _ nanoseconds: UInt64) -> Void = { _, _ in }
     ) {
         self.service = service
         self.limits = limits
         turns = TurnTaking(
             on: execute,
             all: executeAll ?? { for job in $0 { execute(job) } },
-            meter: worked.map { .init(worked: $0, spent: spent) }
+            meter: worked.map { worked in
+                .init(worked: worked) { spent(UserID(trusted: $0.raw), $1) }
+            }
         )
         self.schedule = schedule
     }
@@ -115,10 +117,10 @@ package final class SyncWaiter: Sendable {
             execute(for: poll) { self.begin(poll) }
             return SyncTicket(poll: poll)
         }
-        let (now, due) = (service.now(), told.time + limits.pauseMilliseconds)
+        let (now, due) = (service.now(), told.time.adding(milliseconds: limits.pauseMilliseconds))
         // Unless the clock was set back.
         if now < due, told.time <= now {
-            pause(poll, told, due - now, until: due)
+            pause(poll, told, due.milliseconds(since: now), until: due)
             return SyncTicket(poll: poll)
         }
         switch goOn(poll, told) {
@@ -130,7 +132,7 @@ package final class SyncWaiter: Sendable {
         return SyncTicket(poll: poll)
     }
 
-    private func pause(_ poll: Poll, _ told: Told, _ milliseconds: UInt64, until due: UInt64) {
+    private func pause(_ poll: Poll, _ told: Told, _ milliseconds: UInt64, until due: WallTime) {
         let isFirst = paused.withLock { paused in
             paused[due, default: []].append((poll, told))
             return paused[due]!.count == 1
@@ -138,8 +140,8 @@ package final class SyncWaiter: Sendable {
         guard isFirst else { return }
         _ = schedule(milliseconds) { [self] in
             let polls = paused.withLock { $0.removeValue(forKey: due) } ?? []
-            let jobs = polls.map { poll, told -> (person: String, job: TurnTaking.Job) in
-                (poll.userID, { self.comeBack(poll, told) })
+            let jobs = polls.map { poll, told -> (person: ByteString, job: TurnTaking.Job) in
+                (ByteString(poll.userID), { self.comeBack(poll, told) })
             }
             turns.submit(all: jobs)
         }
@@ -199,7 +201,7 @@ package final class SyncWaiter: Sendable {
 
     /// The tokens of these devices, or of all the user's, are void: whoever waits with one is told
     /// so at once, and nothing of a look that is under way.
-    package func revoke(_ user: String, devices: [String]? = nil) {
+    package func revoke(_ user: UserID, devices: [DeviceID]? = nil) {
         let void = table.withLock { table in
             (table.polls[user] ?? []).filter { devices?.contains($0.deviceID) ?? true }
         }
@@ -221,7 +223,7 @@ package final class SyncWaiter: Sendable {
     }
 
     /// Answers the user's polls with what there is.
-    package func release(_ user: String) {
+    package func release(_ user: UserID) {
         for poll in table.withLock({ $0.polls[user] ?? [] }) { release(poll) }
     }
 
@@ -244,12 +246,12 @@ package final class SyncWaiter: Sendable {
     // `PollState` says what comes next; here it is done. Nothing is done under a poll's lock.
 
     private func execute(for poll: Poll, _ job: @escaping @Sendable () -> Void) {
-        turns.submit(for: poll.request.requester.userID, job)
+        turns.submit(for: ByteString(poll.userID), job)
     }
 
     /// On the thread that the feed brought, but in the person's turn and at their cost: they can ring it themselves.
     private func wake(_ poll: Poll, _ sync: PreparedSync) {
-        turns.run(for: poll.userID) { self.look(poll, sync) }
+        turns.run(for: ByteString(poll.userID)) { self.look(poll, sync) }
     }
 
     private func begin(_ poll: Poll, hasCaughtUp: Bool = false) {
@@ -466,8 +468,8 @@ final class Poll: Sendable {
     }
 
     var isDone: Bool { open.withLock { $0.state.isDone } }
-    var userID: String { request.requester.userID }
-    var deviceID: String { request.requester.deviceID }
+    var userID: UserID { request.requester.userID }
+    var deviceID: DeviceID { request.requester.deviceID }
 
     func update<Step: Sendable>(_ body: (inout PollState<FeedWaiter>) -> Step) -> Step {
         open.withLock { body(&$0.state) }

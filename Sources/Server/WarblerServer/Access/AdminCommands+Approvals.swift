@@ -1,6 +1,8 @@
 import AdminProtocol
 import Gateway
 import Homeserver
+import MatrixModel
+import Primitives
 import Threads
 
 /// Erasures that wait for a second person.
@@ -10,12 +12,13 @@ extension AdminCommands {
         _ request: AdminRequest,
         _ rule: CommandRule
     ) throws(AdminFailure) -> AdminValue {
-        let (roles, isRoom) = (roles(request), rule.action == .eraseRooms)
-        let name = try request.text(isRoom ? "room_id" : "name")
-        let asked = try waiting {
-            try await isRoom ? roles.askToErase(room: name) : roles.askToErase(person: name)
+        let roles = roles(request)
+        if rule.action == .eraseRooms {
+            let room = try request.roomID()
+            return try show(waiting { try await roles.askToErase(room: room) }, roles)
         }
-        return try show(asked, roles)
+        let name = try request.text("name")
+        return try show(waiting { try await roles.askToErase(person: name) }, roles)
     }
 
     func listApprovals(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
@@ -63,12 +66,12 @@ extension AdminCommands {
         let who =
             others.isEmpty
             ? """
-            There is no eligible approver. After \(utc(milliseconds: asked.row.dueAt)), \
+            There is no eligible approver. After \(utc(asked.row.dueAt)), \
             \(asked.row.asker) can run
             """
             : "One of the approvers must run"
         let more: [AdminValue.Member] = [
-            .init("approvers", .array(others.map { .string($0) })),
+            .init("approvers", .array(others.map { .string($0.raw) })),
             .init(
                 "next_step",
                 .string("\(who): warbler approval approve \(asked.id) '\(asked.row.subject)'")
@@ -79,11 +82,11 @@ extension AdminCommands {
 
     private static func members(of asked: WaitingErasure) -> [AdminValue.Member] {
         [
-            .init("id", .string(asked.id)), .init("target", .string(asked.row.subject)),
+            .init("id", .string(asked.id)), .init("target", .string(asked.row.subject.raw)),
             .init("state", asked.row.isApproved ? "approved" : "pending"),
-            .init("requested_by", .string(asked.row.asker)),
-            .init("requested_at", .integer(Int64(asked.row.askedAt))),
-            .init("expires_at", .integer(Int64(asked.row.expiresAt))),
+            .init("requested_by", .string(asked.row.asker.raw)),
+            .init("requested_at", .integer(Int64(asked.row.askedAt.milliseconds))),
+            .init("expires_at", .integer(Int64(asked.row.expiresAt.milliseconds))),
         ]
     }
 }

@@ -2,6 +2,7 @@ import AdminProtocol
 import Configuration
 import Gateway
 import Homeserver
+import MatrixModel
 import Primitives
 import Reading
 
@@ -13,7 +14,10 @@ extension AdminCommands {
         if let trial = lists.trial(at: now) {
             members.append(.init("pending_confirmation", .array(trial.list.lines)))
             members.append(
-                .init("confirm_within_seconds", .integer(Int64((trial.endsAt - now) / 1_000)))
+                .init(
+                    "confirm_within_seconds",
+                    .integer(Int64(trial.endsAt.milliseconds(since: now) / 1_000))
+                )
             )
         }
         if case .person(_, let address) = request.caller {
@@ -105,7 +109,7 @@ extension AdminCommands {
 
     private func origin(of request: AdminRequest) throws(AdminFailure) -> Origin? {
         guard case .person(let user, let address) = request.caller else { return nil }
-        return Origin(gateway.role(of: user), from: try Network(address))
+        return Origin(gateway.role(of: UserID(trusted: user)), from: try Network(address))
     }
 }
 

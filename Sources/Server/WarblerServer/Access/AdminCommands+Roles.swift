@@ -1,6 +1,7 @@
 import AdminProtocol
 import Gateway
 import Homeserver
+import MatrixModel
 
 /// What `permit` found.
 struct Permit: Sendable {
@@ -11,8 +12,8 @@ struct Permit: Sendable {
 
 extension AdminRequest {
     /// Who asks from their desk; nil on the local socket.
-    var person: String? {
-        if case .person(let userID, _) = caller { userID } else { nil }
+    var person: UserID? {
+        if case .person(let userID, _) = caller { UserID(trusted: userID) } else { nil }
     }
 
     /// The role that it would give to an account.
@@ -88,9 +89,9 @@ extension AdminCommands {
     private static func value(of holder: RoleHolder) -> AdminValue {
         let row = holder.row
         return [
-            "user_id": .string(holder.userID), "role": .string(holder.role.name),
+            "user_id": .string(holder.userID.raw), "role": .string(holder.role.name),
             "group_provider": row.provider.isEmpty ? .null : .string(row.provider),
-            "provisioned_by": .string(row.patrons.joined(separator: " ")),
+            "provisioned_by": .string(row.patrons.map(\.raw).joined(separator: " ")),
             "note": holder.obstacle.map { .string($0.rawValue) } ?? .null,
         ]
     }

@@ -1,5 +1,6 @@
 import AdminProtocol
 import Gateway
+import MatrixModel
 
 extension AdminDoor {
     /// The way in from afar.
@@ -9,7 +10,7 @@ extension AdminDoor {
                 guard var request = try? AdminRequest(line: line) else {
                     throw AdminFailure.badArgument("The request is not a valid admin command.")
                 }
-                request.caller = .person(userID: user, address: address)
+                request.caller = .person(userID: user.raw, address: address)
                 return AdminReply.result(
                     try answer(request) { progress(AdminReply.progress($0).line) }
                 ).line

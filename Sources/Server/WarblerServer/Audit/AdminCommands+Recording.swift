@@ -3,6 +3,7 @@ import AuditLog
 import Gateway
 import Homeserver
 import MatrixModel
+import Primitives
 
 extension AuditAct {
     /// Arguments that are recorded, by command: a needless one would say what never happened, and take room for ever.
@@ -40,7 +41,7 @@ extension AuditAct {
         self.init(request.command, role: role)
         switch request.caller {
         case .machine(let user): actor = "unix:\(user)"
-        case .person(let user, let from): (actor, address) = (user, from)
+        case .person(let user, let from): (actor, address) = (ByteString(user), from)
         case nil: break
         }
         for name in Self.recorded[request.command] ?? [] {
@@ -61,10 +62,12 @@ extension AuditAct {
         switch kind {
         case "name" where noun == "cluster": details.append(AuditDetail("name", about))
         case "name", "user":
-            subject = UserID(about)?.raw ?? "@\(about.prefix(255).lowercased()):\(server)"
+            subject =
+                UserID(about).map { ByteString($0) }
+                ?? "@\(about.prefix(255).lowercased()):\(server)"
         // Behind a comma, rclone takes passwords.
-        case "target": subject = String(about.prefix(512).prefix { $0 != "," })
-        default: subject = String(about.prefix(512))
+        case "target": subject = ByteString(String(about.prefix(512).prefix { $0 != "," }))
+        default: subject = ByteString(String(about.prefix(512)))
         }
     }
 

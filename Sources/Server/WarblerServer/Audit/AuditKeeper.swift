@@ -31,7 +31,7 @@ final class AuditKeeper: @unchecked Sendable {
     private let logger: Logger
     private let timer = EverySecond("wbl-audit")
     private var hasToldOfStart = false
-    private var nextCheckpoint: UInt64 = 0
+    private var nextCheckpoint = MonotonicTime.zero
     private var isFailing = false
 
     init(
@@ -81,10 +81,10 @@ final class AuditKeeper: @unchecked Sendable {
             guard !timer.isStopped else { return }
             let leads = leads()
             let isWaitedFor = try leads && node.view().reader(.audit).hasWaitingFailures()
-            if leads, monotonicMilliseconds() >= nextCheckpoint {
+            if leads, MonotonicTime.now >= nextCheckpoint {
                 try forgetOldMonths()
                 try perform(Self.signing)
-                nextCheckpoint = monotonicMilliseconds() + Self.checkpointMilliseconds
+                nextCheckpoint = MonotonicTime.now.adding(milliseconds: Self.checkpointMilliseconds)
             }
             // Last, for a disk that is nearly full takes none of it.
             try gateway.waiting { [gateway] in try await gateway.reportFailedLogins() }
@@ -114,16 +114,18 @@ final class AuditKeeper: @unchecked Sendable {
         let name = "settings/\(node.number)"
         let usual = Configuration().recorded
         let now = configuration.recorded.filter { usual[$0.key] != $0.value }
-        var before: [String: String] = [:]
+        var before: [ByteString: String] = [:]
         let memo = try node.view().reader(.audit).auditMemo(name)
         for one in try AdminValue(parsing: memo ?? "{}").object ?? [] {
-            before[one.name] = one.value.string
+            before[ByteString(one.name)] = one.value.string
         }
-        let changed = Set(now.keys).union(before.keys).filter { now[$0] != before[$0] }
+        let changed = Set(now.keys).union(before.keys.map(\.raw)).filter {
+            now[$0] != before[ByteString($0)]
+        }
         let changes = changed.sorted().map { setting in
             let unset = usual[setting] ?? "null"
             let change = AuditDetail.change(
-                from: before[setting] ?? unset,
+                from: before[ByteString(setting)] ?? unset,
                 to: now[setting] ?? unset
             )
             return AuditAct("config.change", details: [AuditDetail("setting", setting)] + change)

@@ -20,7 +20,7 @@ struct DeferredActs: Sendable {
     func add(_ act: AuditAct) throws(AdminFailure) {
         var act = act
         (act.subject, act.address, act.device, act.personal) = (nil, nil, nil, [])
-        act.details.append(AuditDetail("event_time", utc(milliseconds: wallMilliseconds())))
+        act.details.append(AuditDetail("event_time", utc(WallTime.now)))
         var writer = ByteWriter()
         writer.u8(Self.version)
         act.encode(into: &writer)

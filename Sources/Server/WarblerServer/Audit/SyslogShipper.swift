@@ -30,7 +30,7 @@ final class SyslogShipper: @unchecked Sendable {
         var delivered: UInt64
         var checkpoint: Checkpoint?
         /// How far it had come, and when that counts.
-        var settling: (lines: UInt64, at: UInt64) = (0, 0)
+        var settling: (lines: UInt64, at: MonotonicTime) = (0, .zero)
     }
 
     private let settings: TLSOutlet.Settings
@@ -40,7 +40,7 @@ final class SyslogShipper: @unchecked Sendable {
     private let logger: Logger
     private let timer = EverySecond("wbl-syslog")
     private var connection: Connection?
-    private var nextTry: UInt64 = 0
+    private var nextTry = MonotonicTime.zero
 
     private var receiver: String { "\(settings.host):\(settings.port)" }
     private var deliveredMemo: String { "syslog/\(receiver)" }
@@ -94,7 +94,7 @@ final class SyslogShipper: @unchecked Sendable {
     private func everySecond() {
         let known = connection
         connection = nil
-        guard leads(), monotonicMilliseconds() >= nextTry else { return }
+        guard leads(), MonotonicTime.now >= nextTry else { return }
         do {
             var open = try known ?? connect()
             try send(on: &open)
@@ -104,14 +104,14 @@ final class SyslogShipper: @unchecked Sendable {
             try set(troubleMemo, "")
             logger.record(.notice, "syslog forwarding resumed")
         } catch {
-            nextTry = monotonicMilliseconds() + Self.retryMilliseconds
+            nextTry = MonotonicTime.now.adding(milliseconds: Self.retryMilliseconds)
             try? complain(of: error)
         }
     }
 
     private func complain(of error: any Error) throws {
         guard try memo(troubleMemo) == nil else { return }
-        try set(troubleMemo, "failing since \(utc(milliseconds: wallMilliseconds())): \(error)")
+        try set(troubleMemo, "failing since \(utc(WallTime.now)): \(error)")
         logger.record(
             .error,
             "syslog forwarding failed; retrying",
@@ -141,18 +141,18 @@ final class SyslogShipper: @unchecked Sendable {
             try settle(&connection)
         }
         let news = checkpoint == connection.checkpoint ? nil : checkpoint
-        try connection.outlet.send(news.map { format.frame($0, at: wallMilliseconds()) } ?? [])
+        try connection.outlet.send(news.map { format.frame($0, at: WallTime.now) } ?? [])
         connection.checkpoint = checkpoint
         try settle(&connection)
     }
 
     private func settle(_ connection: inout Connection) throws {
-        let now = monotonicMilliseconds()
+        let now = MonotonicTime.now
         guard now >= connection.settling.at else { return }
         if connection.settling.lines > connection.delivered {
             try set(deliveredMemo, String(connection.settling.lines))
             connection.delivered = connection.settling.lines
         }
-        connection.settling = (connection.next, now + Self.settleMilliseconds)
+        connection.settling = (connection.next, now.adding(milliseconds: Self.settleMilliseconds))
     }
 }

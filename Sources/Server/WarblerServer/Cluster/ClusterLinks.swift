@@ -36,11 +36,11 @@ final class ClusterLinks: Sendable {
         /// Nodes that somebody found elsewhere than the control plane's rows say, for as long as those say so.
         var moved: [NodeID: (from: PeerAddress?, to: PeerAddress)] = [:]
         /// When a refused caller was last named: anybody can call.
-        var refusedAt: UInt64 = 0
+        var refusedAt = WallTime.zero
     }
 
     private struct Silence {
-        var since: UInt64
+        var since: WallTime
         /// Somebody was told.
         var isKnown = false
     }
@@ -77,7 +77,7 @@ final class ClusterLinks: Sendable {
     init(_ files: NodeFiles, _ configuration: Configuration, _ logger: Logger) throws {
         directory = files.directory
         serverName = configuration.server.name
-        settings = SharedSettings(configuration.shared)
+        settings = SharedSettings(configuration)
         clusterRing = files.clusterRing
         key = Self.key(of: files.nodeRing.ring)
         self.logger = logger
@@ -197,8 +197,8 @@ final class ClusterLinks: Sendable {
 
     /// Waits until another node was told that this one's keys are destroyed: it would wait for that for ever.
     func awaitLastWord() {
-        let end = wallMilliseconds() + Self.lastWordMilliseconds
-        while wallMilliseconds() < end {
+        let end = WallTime.now.adding(milliseconds: Self.lastWordMilliseconds)
+        while WallTime.now < end {
             let hearer = state.withLock { $0.lastWordTo }
             if let hearer, counters[hearer]?[.requests]?.waitingBytes == 0 { return }
             // Connections ring nobody here, and come within a second.
@@ -572,13 +572,12 @@ final class ClusterLinks: Sendable {
 
     /// Links try again and again: whether it is time to say that they fail.
     private func isNews(_ peer: NodeID) -> Bool {
-        let now = wallMilliseconds()
+        let now = WallTime.now
         return state.withLock { state in
             var silence = state.silent[peer] ?? Silence(since: now)
             defer { state.silent[peer] = silence }
-            guard !silence.isKnown, now >= silence.since + Self.silenceMilliseconds else {
-                return false
-            }
+            let due = silence.since.adding(milliseconds: Self.silenceMilliseconds)
+            guard !silence.isKnown, now >= due else { return false }
             silence.isKnown = true
             return true
         }
@@ -586,9 +585,11 @@ final class ClusterLinks: Sendable {
 
     /// Once a second at most: the log is not for strangers to fill.
     private func mayNameCaller() -> Bool {
-        let now = wallMilliseconds()
+        let now = WallTime.now
         return state.withLock { state in
-            guard now >= state.refusedAt + 1_000 || now < state.refusedAt else { return false }
+            guard now >= state.refusedAt.adding(milliseconds: 1_000) || now < state.refusedAt else {
+                return false
+            }
             state.refusedAt = now
             return true
         }

@@ -22,7 +22,7 @@ struct RecordWalk {
     /// As it was behind each of the last records, up to `index`.
     private var trees: [MerkleTree] = []
     private var checkpoint: String?
-    private var rowsDifferAt: UInt64?
+    private var firstDifferingLine: UInt64?
 
     /// Nil before it has reached the end.
     mutating func step(_ node: RocksNode, since start: RecordHeld.Start) throws -> RecordHeld? {
@@ -53,11 +53,11 @@ struct RecordWalk {
             isEndRight = false
             return false
         }
-        if !isEndRight, rowsDifferAt == nil { rowsDifferAt = tree.size + 1 }
+        if !isEndRight, firstDifferingLine == nil { firstDifferingLine = tree.size + 1 }
         return RecordHeld(
             index: index,
             root: tree.root,
-            rowsDifferAt: rowsDifferAt ?? 0,
+            firstMismatch: firstDifferingLine ?? 0,
             start: start
         )
     }
@@ -65,8 +65,8 @@ struct RecordWalk {
     private mutating func take(_ facts: [Fact], row: (UInt64) throws -> [UInt8]?) throws {
         var grown = tree
         for case .auditLineAdded(let line) in facts {
-            if rowsDifferAt == nil, try row(grown.size) != line.leaf {
-                rowsDifferAt = grown.size + 1
+            if firstDifferingLine == nil, try row(grown.size) != line.leaf {
+                firstDifferingLine = grown.size + 1
             }
             grown.append(MerkleTree.hash(ofLeaf: line.leaf[...]))
         }

@@ -116,8 +116,8 @@ final class RecordWatch: Sendable {
             now.findings[other] = .cutOff
         }
         words[node.number] = own
-        for (id, word) in words where word.rowsDifferAt > 0 {
-            now.findings[id] = .rows(line: word.rowsDifferAt)
+        for (id, word) in words where word.firstMismatch > 0 {
+            now.findings[id] = .rows(line: word.firstMismatch)
         }
         for (id, finding) in now.findings where verdict.findings[id] != finding {
             logger.record(

@@ -255,8 +255,8 @@ final class BlobKeeper: @unchecked Sendable {
         let faces =
             keepMilliseconds > 0
             ? try? gateway.waiting { try await gateway.picturesOfRooms() } : nil
-        let now = wallMilliseconds()
-        let limit = faces == nil ? nil : now - min(now, keepMilliseconds)
+        let now = WallTime.now
+        let limit = faces == nil ? nil : now.subtracting(milliseconds: keepMilliseconds)
         for partition in led {
             guard !isStopped.load(ordering: .relaxed) else { return }
             do {

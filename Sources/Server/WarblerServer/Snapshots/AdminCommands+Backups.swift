@@ -89,7 +89,7 @@ extension AdminCommands {
             recipient: recipient.bytes,
             id: id,
             access: source.seal(access: access),
-            startedAt: wallMilliseconds()
+            startedAt: WallTime.now
         )
         _ = try submit(.setBackupPlan(SetBackupPlan(target: target, plan: plan)), to: .control)
         shipper.wake()
@@ -186,7 +186,7 @@ extension AdminCommands {
             }
         }
         if let restored = try reading({ try node.view().reader(.control).restorations().last }) {
-            members.append(.init("restored_until", .integer(Int64(restored.moment))))
+            members.append(.init("restored_until", .integer(Int64(restored.moment.milliseconds))))
             if plans.isEmpty {
                 members.append(
                     .init(
@@ -267,11 +267,13 @@ extension AdminCommands {
         }
         let moment = found.newest?.state.clock ?? .zero
         let age =
-            shipper.ages.nanoseconds(behind: ends, now: monotonicNanoseconds()) / 1_000_000_000
-        let (now, begun) = (wallMilliseconds(), plan.startedAt)
-        let behind = waiting == 0 ? 0 : begun < now ? min(age, (now - begun) / 1_000) : age
+            shipper.ages.nanoseconds(behind: ends, now: .now) / 1_000_000_000
+        let (now, begun) = (WallTime.now, plan.startedAt)
+        let behind =
+            waiting == 0 ? 0 : begun < now ? min(age, now.milliseconds(since: begun) / 1_000) : age
         let files = found.newest?.files ?? .init()
-        let areFilesThere = files.waiting == 0 || now < files.since + Self.behindSeconds * 1_000
+        let areFilesThere =
+            files.waiting == 0 || now < files.since.adding(milliseconds: Self.behindSeconds * 1_000)
         let isHealthy =
             trouble == nil && moment > .zero && behind < Self.behindSeconds && areFilesThere
         return [

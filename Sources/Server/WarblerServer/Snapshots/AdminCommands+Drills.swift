@@ -61,9 +61,9 @@ extension AdminCommands {
             UInt64(max(0, request.arguments[name]?.integer ?? 0))
         }
         let done = BackupDrill(
-            beganAt: number("began_at"),
+            beganAt: WallTime(milliseconds: number("began_at")),
             milliseconds: number("duration_ms"),
-            moment: number("timestamp"),
+            moment: WallTime(milliseconds: number("timestamp")),
             records: number("entries"),
             messages: number("messages_decrypted"),
             partitions: UInt16(node.map.shipped.count),
@@ -100,7 +100,7 @@ extension AdminCommands {
     private static func value(_ drill: BackupDrill, of target: String) -> AdminValue {
         [
             "target": .string(target),
-            "restored_until": .integer(Int64(drill.moment)),
+            "restored_until": .integer(Int64(drill.moment.milliseconds)),
             "entries": .integer(Int64(drill.records)),
             "messages_decrypted": .integer(Int64(drill.messages)),
             "duration_seconds": .integer(Int64((drill.milliseconds + 999) / 1_000)),
@@ -123,12 +123,14 @@ extension AdminCommands {
             last: try rows.backupDrill(.servers, of: target),
             withRecoveryKey: try rows.backupDrill(.recovery, of: target)
         )
-        let now = wallMilliseconds()
+        let now = WallTime.now
         if let last = found.withRecoveryKey, !last.isGood {
             found.trouble = "the restore drill with the recovery key failed: \(last.trouble)"
         } else if let last = found.last, !last.isGood {
             found.trouble = "the last restore drill failed: \(last.trouble)"
-        } else if max(found.last?.beganAt ?? 0, plan.startedAt) + DrillSchedule.lateAfter < now {
+        } else if max(found.last?.beganAt ?? .zero, plan.startedAt).adding(
+            milliseconds: DrillSchedule.lateAfter
+        ) < now {
             found.trouble =
                 "no restore drill has run for more than two weeks; run `warbler backup "
                 + "drill`"
@@ -139,7 +141,7 @@ extension AdminCommands {
     /// For the table of `backup status`.
     func drillRow(_ target: String, _ found: Drills) -> AdminValue {
         func moment(_ drill: BackupDrill?) -> AdminValue {
-            drill.map { .integer(Int64($0.beganAt)) } ?? .null
+            drill.map { .integer(Int64($0.beganAt.milliseconds)) } ?? .null
         }
         let result: AdminValue =
             switch found.last {

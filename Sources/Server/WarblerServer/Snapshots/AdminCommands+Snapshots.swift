@@ -46,14 +46,14 @@ extension AdminCommands {
         do {
             var cut = try node.cutLogs()
             if let moment = request.arguments["to"]?.string {
-                guard let milliseconds = milliseconds(utc: moment) else {
+                guard let time = parseUTC(moment) else {
                     throw AdminFailure(
                         code: "E-RESTORE-TIME",
                         message: "Invalid time \(moment). Specify a time in UTC, such as "
                             + "\(utc(cut.clock))."
                     )
                 }
-                let end = HybridTimestamp(milliseconds: milliseconds + 999, counter: .max)
+                let end = HybridTimestamp(time.adding(milliseconds: 999), counter: .max)
                 guard end >= (try source.beginning()) else {
                     throw AdminFailure(
                         code: "E-RESTORE-TIME",
@@ -68,10 +68,10 @@ extension AdminCommands {
             try archive.write(SnapshotItem.manifest(manifest).encoded)
             try source.writeKeys(1..<manifest.nextKeyID, into: &archive)
             let whole = max(cut.records, 1)
-            var told = wallMilliseconds()
+            var told = WallTime.now
             let written = try source.write(cut, behind: [:], into: &archive) { count in
-                guard wallMilliseconds() > told + 1_000 else { return }
-                told = wallMilliseconds()
+                guard WallTime.now > told.adding(milliseconds: 1_000) else { return }
+                told = WallTime.now
                 progress(["percent": .integer(Int64(count * 100 / whole))])
             }
             let lacking = try source.writeMedia(into: &archive)

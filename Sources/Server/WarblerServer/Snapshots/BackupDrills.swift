@@ -33,7 +33,7 @@ final class BackupDrills: Sendable {
     private let logger: Logger
     private let isBusy = Atomic(false)
     private let isOver = Atomic(false)
-    private let tried = Mutex<[String: UInt64]>([:])
+    private let tried = Mutex<[ByteString: WallTime]>([:])
     private let work = DispatchGroup()
 
     init(_ source: SnapshotSource, _ files: NodeFiles, _ disk: DiskReserve, _ logger: Logger) {
@@ -54,11 +54,11 @@ final class BackupDrills: Sendable {
     /// Begins the drill that is due, if any, beside everything else.
     func look(at plans: [(target: String, plan: BackupPlan)]) {
         guard !isBusy.load(ordering: .acquiring) else { return }
-        let now = wallMilliseconds()
+        let now = WallTime.now
         guard let due = plans.first(where: { isDue($0.target, $0.plan, now) }),
             !isBusy.exchange(true, ordering: .acquiring)
         else { return }
-        tried.withLock { $0[due.target] = now }
+        tried.withLock { $0[ByteString(due.target)] = now }
         work.enter()
         let thread = OwnThread { [self] in
             defer {
@@ -73,14 +73,14 @@ final class BackupDrills: Sendable {
         thread.detach()
     }
 
-    private func isDue(_ target: String, _ plan: BackupPlan, _ now: UInt64) -> Bool {
+    private func isDue(_ target: String, _ plan: BackupPlan, _ now: WallTime) -> Bool {
         let last = try? source.node.view().reader(.control).backupDrill(.servers, of: target)
-        if let tried = tried.withLock({ $0[target] }), tried > (last?.beganAt ?? 0),
-            now >= tried, now < tried + Self.retryMilliseconds
+        if let tried = tried.withLock({ $0[ByteString(target)] }), tried > (last?.beganAt ?? .zero),
+            now >= tried, now < tried.adding(milliseconds: Self.retryMilliseconds)
         {
             return false
         }
-        var seconds = time_t(now / 1_000)
+        var seconds = time_t(now.milliseconds / 1_000)
         var parts = tm()
         localtime_r(&seconds, &parts)
         return DrillSchedule.isDue(
@@ -100,7 +100,7 @@ final class BackupDrills: Sendable {
         _ plan: BackupPlan,
         _ progress: (AdminValue) -> Void
     ) throws -> BackupDrill {
-        var drill = BackupDrill(beganAt: wallMilliseconds())
+        var drill = BackupDrill(beganAt: WallTime.now)
         do {
             try RebuildCheck(files).alone { try restore(target, plan, &drill, progress) }
         } catch let error as IsOver { throw error } catch let error as AdminFailure
@@ -112,7 +112,7 @@ final class BackupDrills: Sendable {
             as CutFailure
         { throw error } catch { drill.trouble = "\(error)" }
         while drill.trouble.utf8.count > BackupDrill.troubleBytesMax { drill.trouble.removeLast() }
-        drill.milliseconds = wallMilliseconds() - min(drill.beganAt, wallMilliseconds())
+        drill.milliseconds = WallTime.now.milliseconds(since: drill.beganAt)
         try note(drill, .servers, of: target)
         return drill
     }
@@ -188,12 +188,12 @@ final class BackupDrills: Sendable {
             throw CutFailure(description: "Cannot read the backup target \(target): \(error)")
         }
         var reader = try BackupReader(place, with: try source.opener)
-        drill.moment = reader.manifest.clock.milliseconds
+        drill.moment = reader.manifest.clock.wallTime
         var sample = MessageSample()
         let result = try RebuildCheck(files).run(
             partitions,
             backup: { rows in
-                var told = wallMilliseconds()
+                var told = WallTime.now
                 while let item = try reader.next() {
                     try goOn()
                     guard case .records(let partition, let entries) = item else { continue }
@@ -202,8 +202,8 @@ final class BackupDrills: Sendable {
                     let inputs = try entries.map { try FoldInput($0) }
                     for input in inputs { sample.take(input.facts) }
                     try rows.fold(inputs, of: partition)
-                    guard wallMilliseconds() > told + 1_000 else { continue }
-                    told = wallMilliseconds()
+                    guard WallTime.now > told.adding(milliseconds: 1_000) else { continue }
+                    told = WallTime.now
                     progress(["percent": .integer(Int64(reader.part * 100))])
                 }
                 try awaitRows(partitions, behind: rows)
@@ -227,10 +227,10 @@ final class BackupDrills: Sendable {
 
     /// Another node may have shipped what is still on its way here.
     private func awaitRows(_ partitions: [PartitionID], behind rows: RebuiltRows) throws {
-        let end = wallMilliseconds() + Self.catchUpSeconds * 1_000
+        let end = WallTime.now.adding(milliseconds: Self.catchUpSeconds * 1_000)
         while let late = partitions.first(where: { source.node.applied($0) < rows.end(of: $0) }) {
             try goOn()
-            guard wallMilliseconds() < end else {
+            guard WallTime.now < end else {
                 throw CutFailure(
                     description:
                         "Partition \(late) on this node is behind the backup. Run the drill "

@@ -12,7 +12,7 @@ struct BackupMetrics {
         metrics.family(.backupHealthy) { [shipper] in
             shipper.shipped.map { Metrics.Sample($0.isGood ? 1 : 0, $0.target) }
         }
-        family(.backupDrillTime, of: metrics) { Double($0.beganAt) / 1_000 }
+        family(.backupDrillTime, of: metrics) { Double($0.beganAt.milliseconds) / 1_000 }
         family(.backupDrillSeconds, of: metrics) { Double($0.milliseconds) / 1_000 }
         family(.backupDrillSuccess, of: metrics) { $0.isGood ? 1 : 0 }
     }

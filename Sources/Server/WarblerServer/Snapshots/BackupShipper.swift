@@ -27,8 +27,8 @@ final class BackupShipper: @unchecked Sendable {
     private struct Word {
         /// Nil before any did.
         var node: NodeID?
-        var troubles: [String: String] = [:]
-        var heardAt = monotonicMilliseconds()
+        var troubles: [ByteString: String] = [:]
+        var heardAt = MonotonicTime.now
     }
 
     private let source: SnapshotSource
@@ -39,14 +39,14 @@ final class BackupShipper: @unchecked Sendable {
     private let logger: Logger
     private let queue = DispatchQueue(label: "wbl-backup")
     private var timer: (any DispatchSourceTimer)?
-    private var targets: [String: TargetShipper] = [:]
+    private var targets: [ByteString: TargetShipper] = [:]
     /// Those that were told to end, and may still be writing.
-    private var leaving: [String: TargetShipper] = [:]
+    private var leaving: [ByteString: TargetShipper] = [:]
     /// Of what this node ships.
-    private let troubles = Mutex<[String: String]>([:])
+    private let troubles = Mutex<[ByteString: String]>([:])
     /// Nil while this node ships.
     private let word = Mutex<Word?>(Word())
-    private let looks = Mutex<Set<String>>([])
+    private let looks = Mutex<Set<ByteString>>([])
     private let erasures = Atomic(0)
     /// Of what is shipped, on every node: any is asked how it stands.
     let ages = RecordAges()
@@ -97,19 +97,22 @@ final class BackupShipper: @unchecked Sendable {
     func noteErasure() { erasures.add(1, ordering: .relaxed) }
 
     /// Whether nobody looks at a target already: one that hangs shall not hold up more threads.
-    func beginLook(at target: String) -> Bool { looks.withLock { $0.insert(target).inserted } }
-    func endLook(at target: String) { _ = looks.withLock { $0.remove(target) } }
+    func beginLook(at target: String) -> Bool {
+        looks.withLock { $0.insert(ByteString(target)).inserted }
+    }
+    func endLook(at target: String) { _ = looks.withLock { $0.remove(ByteString(target)) } }
 
     /// Those that this node ships to, and whether the backup goes on there.
     var shipped: [(target: String, isGood: Bool)] {
         let names = queue.sync { targets.keys.sorted() }
-        return troubles.withLock { troubles in names.map { ($0, troubles[$0] == nil) } }
+        return troubles.withLock { troubles in names.map { ($0.raw, troubles[$0] == nil) } }
     }
 
     /// What keeps a backup from going on, whichever node ships it; nil where all is well.
     func trouble(of target: String) -> String? {
+        let target = ByteString(target)
         guard let word = word.withLock({ $0 }) else { return troubles.withLock { $0[target] } }
-        guard monotonicMilliseconds() < word.heardAt + Self.silenceMilliseconds else {
+        guard MonotonicTime.now < word.heardAt.adding(milliseconds: Self.silenceMilliseconds) else {
             return "no node is running the backup, because partition 0 has no leader or this "
                 + "node cannot reach the leader; run `warbler cluster status`"
         }
@@ -127,7 +130,7 @@ final class BackupShipper: @unchecked Sendable {
 
     // MARK: On the queue
 
-    private func leave(where isOver: (String) -> Bool) {
+    private func leave(where isOver: (ByteString) -> Bool) {
         for (name, target) in targets where isOver(name) {
             target.end()
             leaving[name] = target
@@ -137,7 +140,7 @@ final class BackupShipper: @unchecked Sendable {
     }
 
     private func pass(isLast: Bool = false) {
-        ages.note(source.shippedEnds, now: monotonicNanoseconds())
+        ages.note(source.shippedEnds, now: .now)
         let seen = isLast ? source.node.partitions() : partitions()
         guard let control = seen.first(where: { $0.partition == .control }), control.isLeader else {
             word.withLock { $0 = $0 ?? Word() }
@@ -156,16 +159,19 @@ final class BackupShipper: @unchecked Sendable {
         // Another node may have shipped since an earlier term.
         leave { name in
             !plans.contains {
-                $0.target == name && targets[name]?.isFor($0.plan, control.term.raw) == true
+                ByteString($0.target) == name
+                    && targets[name]?.isFor($0.plan, control.term.raw) == true
             }
         }
         leaving = leaving.filter { $0.value.isAtWork }
-        for (name, plan) in plans where leaving[name] == nil {
+        for (location, plan) in plans {
+            let name = ByteString(location)
+            guard leaving[name] == nil else { continue }
             let target =
                 targets[name]
                 ?? TargetShipper(
                     source,
-                    to: name,
+                    to: location,
                     by: plan,
                     term: control.term.raw,
                     retrySeconds: retrySeconds,
@@ -178,23 +184,23 @@ final class BackupShipper: @unchecked Sendable {
         guard !isLast else { return }
         // What stands still has trouble enough.
         let halted = troubles.withLock { $0 }
-        drills.look(at: plans.filter { halted[$0.target] == nil })
+        drills.look(at: plans.filter { halted[ByteString($0.target)] == nil })
     }
 
     /// What became of a target, nil for good.
-    private func note(_ trouble: String?, of target: String) {
+    private func note(_ trouble: String?, of target: ByteString) {
         let before = troubles.withLock { troubles in
             defer { troubles[target] = trouble }
             return troubles[target]
         }
         guard (before == nil) != (trouble == nil) else { return }
         guard let trouble else {
-            return logger.record(.notice, "backup resumed", [.target: LogValue(target)])
+            return logger.record(.notice, "backup resumed", [.target: LogValue(target.raw)])
         }
         logger.record(
             .error,
             "backup stalled; retrying",
-            [.code: "E-BACKUP-TARGET", .target: LogValue(target), .reason: LogValue(trouble)]
+            [.code: "E-BACKUP-TARGET", .target: LogValue(target.raw), .reason: LogValue(trouble)]
         )
     }
 }

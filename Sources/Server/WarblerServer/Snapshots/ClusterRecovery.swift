@@ -64,7 +64,7 @@ struct ClusterRecovery: Sendable {
         let rows = try remains(survivor)
         let moment = survivor.agreed?.moment ?? .zero
         // Machines whose time was set back go on behind what they had recorded.
-        let isAhead = moment.milliseconds > wallMilliseconds()
+        let isAhead = moment.wallTime > WallTime.now
         guard isMeant else {
             return [
                 "complete_until": .integer(Int64(moment.milliseconds)),

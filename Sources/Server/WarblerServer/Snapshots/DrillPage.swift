@@ -25,7 +25,7 @@ struct DrillPage {
 
           Started:                    \(Self.moment(last.beganAt))
           Duration:                   \(Self.duration(last.milliseconds))
-          Backup complete up to:      \(last.moment == 0 ? "unknown" : Self.moment(last.moment))
+          Backup complete up to:      \(last.moment == .zero ? "unknown" : Self.moment(last.moment))
           Log entries read:           \(Self.grouped(last.records))
           Database records compared:  \(Self.grouped(last.rows))
           Sample messages decrypted:  \(Self.grouped(last.messages))
@@ -87,8 +87,8 @@ struct DrillPage {
     ]
 
     /// `23 December 2026`
-    private static func day(_ milliseconds: UInt64) -> String {
-        let parts = utc(milliseconds: milliseconds).prefix(10).split(separator: "-")
+    private static func day(_ time: WallTime) -> String {
+        let parts = utc(time).prefix(10).split(separator: "-")
         guard parts.count == 3, let month = Int(parts[1]), let day = Int(parts[2]) else {
             return ""
         }
@@ -96,8 +96,8 @@ struct DrillPage {
     }
 
     /// `23 December 2026, 03:12:05 UTC`
-    private static func moment(_ milliseconds: UInt64) -> String {
-        "\(day(milliseconds)), \(utc(milliseconds: milliseconds).dropFirst(11).prefix(8)) UTC"
+    private static func moment(_ time: WallTime) -> String {
+        "\(day(time)), \(utc(time).dropFirst(11).prefix(8)) UTC"
     }
 
     private static func duration(_ milliseconds: UInt64) -> String {

@@ -19,8 +19,7 @@ struct MediaShipper {
     private var seen: [PartitionID: LogIndex] = [:]
     private struct Owed {
         let blob: Digest
-        /// Milliseconds since 1970.
-        let since: UInt64
+        let since: WallTime
     }
 
     /// Files that are to go there, the newest last.
@@ -28,7 +27,7 @@ struct MediaShipper {
     /// Files that are to go from there.
     private var gone: [Digest] = []
     /// Files that wait for a good copy, and until when.
-    private let damaged = Shared<[Digest: UInt64]>([:])
+    private let damaged = Shared<[Digest: MonotonicTime]>([:])
 
     init(_ source: SnapshotSource) { self.source = source }
 
@@ -38,12 +37,12 @@ struct MediaShipper {
     /// Files that the target is still to get. What no node has can be waited for by nobody.
     var waiting: BackupManifest.Files {
         let waiting = owed.filter { source.keeper?.isLost($0.blob) != true }
-        return .init(waiting: waiting.count, since: waiting.map(\.since).min() ?? 0)
+        return .init(waiting: waiting.count, since: waiting.map(\.since).min() ?? .zero)
     }
 
     private func isReady(_ blob: Digest) -> Bool {
         source.media.has(blob)
-            && damaged.withLock { $0[blob] ?? 0 } <= monotonicMilliseconds()
+            && damaged.withLock { $0[blob] ?? .zero } <= MonotonicTime.now
     }
 
     /// Ships what came, and removes what went, as far as there is time.
@@ -54,15 +53,15 @@ struct MediaShipper {
             there = try target.media()
         }
         try look(there)
-        let end = monotonicMilliseconds() + Self.milliseconds
-        while let blob = gone.last, monotonicMilliseconds() < end {
+        let end = MonotonicTime.now.adding(milliseconds: Self.milliseconds)
+        while let blob = gone.last, MonotonicTime.now < end {
             try goOn()
             try target.remove(blob)
             gone.removeLast()
         }
         // It may still be on its way from another node.
         var lacking: [Owed] = []
-        while let next = owed.last, monotonicMilliseconds() < end {
+        while let next = owed.last, MonotonicTime.now < end {
             try goOn()
             if try !isReady(next.blob) || !put(next.blob, to: target) { lacking.append(next) }
             owed.removeLast()
@@ -78,7 +77,7 @@ struct MediaShipper {
         } catch let error as BlobError {
             // A disk that cannot read it is no better than one that has something else.
             guard error.cause != .missing else { return false }
-            let later = monotonicMilliseconds() + Self.damagedMilliseconds
+            let later = MonotonicTime.now.adding(milliseconds: Self.damagedMilliseconds)
             damaged.withLock { $0[blob] = later }
             source.keeper?.mend(blob) { [damaged] isMended in
                 if isMended { damaged.withLock { $0[blob] = nil } }
@@ -89,7 +88,7 @@ struct MediaShipper {
 
     /// - Parameter there: What the target has, at the first look.
     private mutating func look(_ there: [Digest: Int]?) throws {
-        let now = wallMilliseconds()
+        let now = WallTime.now
         for partition in source.node.map.all {
             let behind = seen[partition] ?? .zero
             try source.node.readBlobNotes(of: partition, behind: behind) { notes, end in

@@ -1,6 +1,7 @@
 import Glibc
 import KeyFiles
 import LogFiles
+import Primitives
 import Synchronization
 import Threads
 
@@ -52,7 +53,7 @@ enum RecoveredFolder {
 
     /// The new folder is whole: from here on there is no way back.
     static func commit(in directory: String) throws {
-        try write("old \(oldPrefix)\(wallMilliseconds())", in: directory)
+        try write("old \(oldPrefix)\(WallTime.now.milliseconds)", in: directory)
     }
 
     private static func write(_ text: String, in directory: String) throws {
@@ -105,9 +106,10 @@ enum RecoveredFolder {
 
     /// Old keys are among it: what was destroyed since must not be readable for ever.
     static func removeOld(in directory: String) {
-        let now = wallMilliseconds()
+        let now = WallTime.now
         for name in (try? NodeFiles.folders(in: directory)) ?? [] where name.hasPrefix(oldPrefix) {
-            guard let then = UInt64(name.dropFirst(oldPrefix.count)), then + keptMilliseconds < now
+            guard let then = UInt64(name.dropFirst(oldPrefix.count)),
+                WallTime(milliseconds: then).adding(milliseconds: keptMilliseconds) < now
             else { continue }
             try? remove("\(directory)/\(name)")
         }

@@ -136,8 +136,8 @@ struct RestoreCluster {
             var reader = try BackupReader(
                 recovery.open(place),
                 with: recovery.opener,
-                at: try moment.map { try Self.milliseconds($0) + 999 },
-                keysOf: try keysOf.map(Self.milliseconds)
+                at: try moment.map { try Self.time($0).adding(milliseconds: 999) },
+                keysOf: try keysOf.map(Self.time)
             )
             return try restore(&reader)
         }
@@ -154,27 +154,27 @@ struct RestoreCluster {
         return try restore(&reader)
     }
 
-    private static func milliseconds(_ moment: String) throws -> UInt64 {
-        guard let milliseconds = Threads.milliseconds(utc: moment) else {
+    private static func time(_ moment: String) throws -> WallTime {
+        guard let time = parseUTC(moment) else {
             throw StartFailure(
                 "E-RESTORE-TIME",
                 "Invalid time \(moment). Specify a time in UTC, such as "
-                    + "\(utc(milliseconds: wallMilliseconds())).",
+                    + "\(utc(WallTime.now)).",
                 exitStatus: 64
             )
         }
-        return milliseconds
+        return time
     }
 
     /// Up to which clock.
     private func end(of manifest: SnapshotManifest, isOver: Bool = false) throws -> HybridTimestamp
     {
         guard let moment else { return manifest.clock }
-        let second = try Self.milliseconds(moment)
-        let end = HybridTimestamp(milliseconds: second + 999, counter: .max)
+        let second = try Self.time(moment)
+        let end = HybridTimestamp(second.adding(milliseconds: 999), counter: .max)
         if isOver { return end }
         // Commands display the end of a backup rounded down to a second, so that second is valid.
-        guard second <= manifest.clock.milliseconds else {
+        guard second <= manifest.clock.wallTime else {
             throw StartFailure(
                 "E-RESTORE-TIME",
                 "Cannot restore to \(moment), because the backup ends at "
@@ -255,7 +255,7 @@ struct RestoreCluster {
             "entries": .integer(Int64(written.records)),
             "excluded_until": end < manifest.clock
                 ? .integer(Int64(manifest.clock.milliseconds)) : .null,
-            "restored_keys": .array(written.comesBack.map { .string($0) }),
+            "restored_keys": .array(written.comesBack.map { .string($0.raw) }),
             "corrupt_files": .integer(Int64(written.filesDamaged)),
         ]
     }

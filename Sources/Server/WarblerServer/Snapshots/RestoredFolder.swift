@@ -48,7 +48,7 @@ struct RestoredFolder {
                 withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) { Array($0) },
                 epoch: manifest.wrapEpoch + 1,
                 root: root.secret,
-                milliseconds: wallMilliseconds(),
+                milliseconds: WallTime.now.milliseconds,
                 random: Entropy.bytes
             )
         )
@@ -67,7 +67,7 @@ struct RestoredFolder {
         writer.record.owed = try reader.owedLines()
         writer.record.isOfLaterHistory = later != nil
         var media = RestoredMedia(directory)
-        let begun = wallMilliseconds()
+        let begun = WallTime.now
         var lastTold = begun
         while let item = try reader.next() {
             switch item {
@@ -83,10 +83,12 @@ struct RestoredFolder {
                 try media.take(bytes, of: name, isLast: isLast)
             case .manifest, .end: break
             }
-            let now = wallMilliseconds()
-            guard now > lastTold + 1_000 else { continue }
+            let now = WallTime.now
+            guard now > lastTold.adding(milliseconds: 1_000) else { continue }
             lastTold = now
-            let left = Int(Double(now - begun) / 1_000 * (1 / max(reader.part, 0.001) - 1))
+            let left = Int(
+                Double(now.milliseconds(since: begun)) / 1_000 * (1 / max(reader.part, 0.001) - 1)
+            )
             told(Int(reader.part * 100), left)
         }
         let firstLaterKey = reader.manifest.nextKeyID
@@ -102,10 +104,11 @@ struct RestoredFolder {
         writer.filesDamaged =
             try media.damaged
             + media.copy(from: reader) { percent in
-                guard wallMilliseconds() > lastTold + 1_000 else { return }
-                lastTold = wallMilliseconds()
+                guard WallTime.now > lastTold.adding(milliseconds: 1_000) else { return }
+                lastTold = WallTime.now
                 let left =
-                    Double(lastTold - begun) / 1_000 * Double(100 - percent) / Double(percent + 1)
+                    Double(lastTold.milliseconds(since: begun)) / 1_000 * Double(100 - percent)
+                    / Double(percent + 1)
                 told(percent, Int(left))
             }
         let marks = try writer.finish()

@@ -4,6 +4,7 @@ import Homeserver
 import KeyFiles
 import KeyValue
 import Keyspace
+import MatrixModel
 import MessageLog
 import Partitions
 import Primitives
@@ -31,19 +32,19 @@ struct RestoredLogs {
     private var keys: [SnapshotKey] = []
     private var logs: [PartitionID: MessageLog] = [:]
     /// What took access away behind the moment: the last of its kind for each account and device.
-    private var revocations: [PartitionID: [String: Fact]] = [:]
+    private var revocations: [PartitionID: [ByteString: Fact]] = [:]
     /// Devices that published keys to be handed out, by their users.
-    private var devices: [PartitionID: [String: [String: OneTimeKeysVoided.Device]]] = [:]
+    private var devices: [PartitionID: [UserID: [DeviceID: OneTimeKeysVoided.Device]]] = [:]
     private var roles = RestoredRoles()
     private var lists = RestoredLists()
-    private var backupTargets: Set<String> = []
+    private var backupTargets: Set<ByteString> = []
     private let end: HybridTimestamp
     private(set) var records: UInt64 = 0
     /// Nil where all that is restored was agreed on.
     var agreed: AgreedEnd?
     /// Keys that had been destroyed, and what can be read again with them.
     var revived: Set<UInt64> = []
-    private(set) var comesBack: [String] = []
+    private(set) var comesBack: [ByteString] = []
     /// Uploaded files that were not what was written.
     var filesDamaged = 0
     var record = RestoredRecord()
@@ -66,7 +67,7 @@ struct RestoredLogs {
         self.store = store
         self.wrapper = wrapper
         // The clock of this machine may be behind that of the cluster.
-        let now = HybridTimestamp(milliseconds: wallMilliseconds())
+        let now = HybridTimestamp(WallTime.now)
         restoration = Restoration(
             Incarnation(cluster: manifest.cluster, number: manifest.incarnation + 1),
             as: NodeID(manifest.lastNode.raw + 1),
@@ -167,7 +168,7 @@ struct RestoredLogs {
     private mutating func noteTargets(in entries: ArraySlice<LogEntry>) throws {
         for entry in entries {
             for case .backupPlanSet(let fact) in try entry.facts {
-                backupTargets.insert(fact.target)
+                backupTargets.insert(ByteString(fact.target))
             }
         }
     }
@@ -210,9 +211,9 @@ struct RestoredLogs {
             for fact in try entry.facts {
                 switch fact {
                 case .accountCreated(let one) where revived.contains(one.keyID):
-                    comesBack.append(one.userID)
+                    comesBack.append(ByteString(one.userID))
                 case .roomCreated(let one) where revived.contains(one.keyID):
-                    comesBack.append(one.roomID)
+                    comesBack.append(ByteString(one.roomID))
                 default: break
                 }
             }
@@ -229,17 +230,17 @@ struct RestoredLogs {
                 case .accessListSet: lists.note(fact, isKept: false)
                 case .roleSet: roles.undo(fact)
                 case .accountDeactivated(let one):
-                    revocations[partition, default: [:]]["a" + one.userID] = fact
+                    revocations[partition, default: [:]]["a\(one.userID)"] = fact
                 case .credentialsChanged(let one):
-                    revocations[partition, default: [:]]["c" + one.userID] = fact
+                    revocations[partition, default: [:]]["c\(one.userID)"] = fact
                 case .factorsSet(let one):
-                    revocations[partition, default: [:]]["f" + one.userID] = fact
+                    revocations[partition, default: [:]]["f\(one.userID)"] = fact
                 case .accountLocked(let one):
-                    revocations[partition, default: [:]]["l" + one.userID] = fact
+                    revocations[partition, default: [:]]["l\(one.userID)"] = fact
                 case .codesSpent(let one):
-                    revocations[partition, default: [:]]["s" + one.userID] = fact
+                    revocations[partition, default: [:]]["s\(one.userID)"] = fact
                 case .loginTokenSpent(let one):
-                    revocations[partition, default: [:]]["t" + hexadecimal(one.tokenMAC)] = fact
+                    revocations[partition, default: [:]]["t\(hexadecimal(one.tokenMAC))"] = fact
                 case .devicesRemoved(let one):
                     for device in one.deviceIDs {
                         let removed = DevicesRemoved(userID: one.userID, deviceIDs: [device])
@@ -271,8 +272,8 @@ struct RestoredLogs {
         let restored = ClusterRestored(
             incarnation: manifest.incarnation + 1,
             history: Entropy.bytes(8).reduce(0) { $0 << 8 | UInt64($1) } | 1,
-            at: wallMilliseconds(),
-            moment: (agreed?.moment ?? end).milliseconds,
+            at: WallTime.now,
+            moment: (agreed?.moment ?? end).wallTime,
             ends: logs.keys.sorted().map { partition in
                 // Nothing says how much of another history's record this one's had.
                 let isForeign = partition == .audit && record.isOfLaterHistory
@@ -300,7 +301,7 @@ struct RestoredLogs {
                 facts.append(.clusterRestored(restored))
                 facts += roles.facts + lists.facts
                 facts += backupTargets.sorted().map {
-                    .backupPlanSet(BackupPlanSet(target: $0, plan: nil))
+                    .backupPlanSet(BackupPlanSet(target: $0.raw, plan: nil))
                 }
             }
             facts += try record.owed.settlement(in: partition)

@@ -11,12 +11,12 @@ struct RestoredRecord {
     var isOfLaterHistory = false
     /// Why it is not all that it should be.
     var trouble: String?
-    private let begunAt = wallMilliseconds()
+    private let begunAt = WallTime.now
 
     /// The lines of the restore itself.
     func lines(of restored: ClusterRestored, isRecovery: Bool, keysRevived: Int) -> [Fact] {
         var details = [
-            AuditDetail("restore_point", utc(milliseconds: restored.moment)),
+            AuditDetail("restore_point", utc(restored.moment)),
             AuditDetail("timeline", String(restored.incarnation)),
         ]
         if keysRevived > 0 { details.append(AuditDetail("keys_restored", String(keysRevived))) }

@@ -62,19 +62,19 @@ final class TargetShipper: @unchecked Sendable {
     private let isOver = Atomic(false)
 
     private var newest: BackupManifest?
-    private var retryAt: UInt64 = 0
+    private var retryAt = MonotonicTime.zero
     /// Since when it has waited for anything.
-    private var waitsSince: UInt64?
+    private var waitsSince: MonotonicTime?
     /// How many times keys had been destroyed when all of them were written last.
     private var based: Int?
     /// No manifest names what was shipped last.
     private var isUntold = false
     /// When the last manifest was written.
-    private var toldAt: UInt64 = 0
+    private var toldAt = MonotonicTime.zero
     /// Objects that are to go.
     private var doomed: [(BackupTarget.Kind, UInt64)] = []
     /// When that was done because some were.
-    private var erasedAt: UInt64?
+    private var erasedAt: MonotonicTime?
     /// What an earlier incarnation shipped counts until this one's is there.
     private var isBranching = false
     private var media: MediaShipper
@@ -113,7 +113,7 @@ final class TargetShipper: @unchecked Sendable {
         guard !isBusy.exchange(true, ordering: .acquiring) else { return }
         queue.async(group: work) { [self] in
             defer { isBusy.store(false, ordering: .releasing) }
-            guard retryAt <= monotonicMilliseconds() else { return }
+            guard retryAt <= MonotonicTime.now else { return }
             do {
                 try ship(seen)
                 waitsSince = nil
@@ -121,16 +121,17 @@ final class TargetShipper: @unchecked Sendable {
             } catch is IsOver {
                 return
             } catch let wait as Waits {
-                let since = waitsSince ?? monotonicMilliseconds()
+                let since = waitsSince ?? MonotonicTime.now
                 waitsSince = since
-                let isLong = since + Self.patienceMilliseconds <= monotonicMilliseconds()
+                let isLong =
+                    since.adding(milliseconds: Self.patienceMilliseconds) <= MonotonicTime.now
                 if isLong, !isOver.load(ordering: .relaxed) { note(wait.reason) }
             } catch {
                 // It is read anew: the last write may have got through.
                 (newest, based, isBranching, isUntold) = (nil, nil, false, false)
                 media = MediaShipper(source)
                 waitsSince = nil
-                retryAt = monotonicMilliseconds() + retryMilliseconds
+                retryAt = MonotonicTime.now.adding(milliseconds: retryMilliseconds)
                 if !isOver.load(ordering: .relaxed) { note("\(error)") }
             }
         }
@@ -151,16 +152,19 @@ final class TargetShipper: @unchecked Sendable {
         }
         while true {
             try goOn()
-            let now = wallMilliseconds()
+            let now = WallTime.now
             // Before the keys are read: what is destroyed meanwhile is told by the next look.
             let erasures = self.erasures()
-            let mayWriteAll = erasedAt.map { $0 + Self.basePause < monotonicMilliseconds() } ?? true
+            let mayWriteAll =
+                erasedAt.map { $0.adding(milliseconds: Self.basePause) < MonotonicTime.now } ?? true
             let wantsBase = based.map { $0 != erasures && mayWriteAll } ?? true
             let isIdle = seen.allSatisfy { picture in
                 picture.partition == .keys
                     || picture.applied <= newest?.ends[picture.partition] ?? .zero
             }
-            let isFresh = newest.map { $0.writtenAt + Self.idleMilliseconds > now } ?? false
+            let isFresh =
+                newest.map { $0.writtenAt.adding(milliseconds: Self.idleMilliseconds) > now }
+                ?? false
             guard !isIdle || !isFresh || wantsBase || isUntold || media.isBehind else { return }
             guard let cut = try source.node.cutClosedLogs() else { throw waitsForTime() }
             // Before anything takes the place of what lies there.
@@ -187,7 +191,10 @@ final class TargetShipper: @unchecked Sendable {
             let before = isBranching ? .zero : newest?.state.clock ?? .zero
             next.state.clock = isWhole ? max(next.state.clock, before) : before
             // While much is shipped, the next object is sealed as this one travels: a manifest would wait for it.
-            guard isWhole || !isBranching && toldAt + Self.manifestPause < monotonicMilliseconds()
+            guard
+                isWhole
+                    || !isBranching
+                        && toldAt.adding(milliseconds: Self.manifestPause) < MonotonicTime.now
             else {
                 (newest, isUntold) = (next, true)
                 if wantsBase { noteBase(erasures) }
@@ -198,7 +205,7 @@ final class TargetShipper: @unchecked Sendable {
             try folder.check(id: plan.id)
             try goOn()
             try folder.write(next, signedBy: source.signer)
-            (newest, isBranching, isUntold, toldAt) = (next, false, false, monotonicMilliseconds())
+            (newest, isBranching, isUntold, toldAt) = (next, false, false, MonotonicTime.now)
             if wantsBase { noteBase(erasures) }
             // Nothing names them any more. A few at a time: what is new does not wait for it.
             if let (kind, below) = doomed.first {
@@ -233,7 +240,7 @@ final class TargetShipper: @unchecked Sendable {
 
     /// All keys were written anew.
     private func noteBase(_ erasures: Int) {
-        if based != nil { erasedAt = monotonicMilliseconds() }
+        if based != nil { erasedAt = MonotonicTime.now }
         based = erasures
     }
 
@@ -268,7 +275,7 @@ final class TargetShipper: @unchecked Sendable {
     private func manifest(
         of cut: LogCut<RocksView>,
         for recipient: RecoveryRecipient,
-        at now: UInt64
+        at now: WallTime
     ) throws -> BackupManifest {
         let lineage = try source.lineage()
         var next = BackupManifest(
@@ -422,7 +429,7 @@ final class TargetShipper: @unchecked Sendable {
     /// What was replaced long enough ago, and is to go once the manifest says so.
     private func expire(_ next: inout BackupManifest) -> [(BackupTarget.Kind, UInt64)] {
         func take(_ replaced: inout [BackupManifest.Replaced], _ kept: UInt64) -> UInt64? {
-            let old = replaced.prefix { $0.at + kept <= next.writtenAt }
+            let old = replaced.prefix { $0.at.adding(milliseconds: kept) <= next.writtenAt }
             replaced.removeFirst(old.count)
             return old.last.map { $0.chain.last + 1 }
         }

@@ -1,5 +1,6 @@
 import Homeserver
 import KeyValue
+import MatrixModel
 import MessageLog
 import MultiRaft
 import Partitions
@@ -63,7 +64,7 @@ extension Simulation {
     /// What devices were told by one sync after the other, held against whole timelines.
     func checkFollowers() throws {
         guard let rows = nodes[present[0]].process?.node.view() else { return }
-        var timelines: [Int: [String]] = [:]
+        var timelines: [Int: [EventID]] = [:]
         for client in people.clients {
             guard var follower = client.follower else { continue }
             if !nodes[follower.node].standing.isThere { follower.node = next(after: follower.node) }
@@ -94,9 +95,9 @@ extension Simulation {
     func timeline(
         of room: Population.Room,
         _ rows: StateReader
-    ) throws -> [String] {
+    ) throws -> [EventID] {
         guard let row = try rows.room(room.id) else { return [] }
-        var events: [String] = []
+        var events: [EventID] = []
         try rows.timeline(of: row, from: .zero, to: .end, reverse: false) {
             events.append($0.event.eventID)
             return true

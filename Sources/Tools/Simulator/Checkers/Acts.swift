@@ -1,5 +1,6 @@
 import AuditLog
 import Homeserver
+import MatrixModel
 import MessageLog
 import Partitions
 import Primitives
@@ -9,11 +10,11 @@ enum Acts {
     static let prefix = "#a"
 
     static func action(_ alias: ReserveAlias) -> Command.Action {
-        guard alias.alias.hasPrefix(prefix) else { return .reserveAlias(alias) }
+        guard alias.alias.raw.hasPrefix(prefix) else { return .reserveAlias(alias) }
         // Nothing in it is sealed.
         let month = MonthKeys(month: 0, names: 0, details: 0)
         return .audited(
-            Audited(.reserveAlias(alias), LineDraft(AuditAct(alias.alias), month: month))
+            Audited(.reserveAlias(alias), LineDraft(AuditAct(alias.alias.raw), month: month))
         )
     }
 }
@@ -23,16 +24,17 @@ extension Simulation {
     /// other.
     func checkActs() throws {
         let node = nodes[present[0]]
-        var owed: [String: Int] = [:]
+        var owed: [ByteString: Int] = [:]
         for partition in places.partitions {
             let log = try MessageLog.recover(partition, from: node.disk.log, mark: nil).log
             for record in try log.entries(log.firstIndex..<log.lastIndex.next, maxBytes: .max) {
                 let facts = try FoldInput(record).facts
                 for case .auditLineAdded(let line) in facts {
-                    owed[AuditLine(line.leaf)?.action ?? "", default: 0] -= 1
+                    owed[ByteString(AuditLine(line.leaf)?.action ?? ""), default: 0] -= 1
                 }
-                for case .aliasConfirmed(let act) in facts where act.alias.hasPrefix(Acts.prefix) {
-                    owed[act.alias, default: 0] += 1
+                for case .aliasConfirmed(let act) in facts
+                where act.alias.raw.hasPrefix(Acts.prefix) {
+                    owed[ByteString(act.alias), default: 0] += 1
                     let hasLine = facts.contains {
                         guard case .outboxQueued(let one) = $0 else { return false }
                         return one.target == PartitionID.audit.raw

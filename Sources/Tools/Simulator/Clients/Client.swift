@@ -8,8 +8,8 @@ import Raft
 /// ID until they are told what became of it.
 struct Client {
     let number: Int
-    let user: String
-    let device: String
+    let user: UserID
+    let device: DeviceID
     /// Whom it talks to. Another one after each failure; where it roams, after each request too.
     var node: Int
     /// Their own key, once they have an account.
@@ -32,8 +32,8 @@ struct Client {
     init(_ number: Int, node: Int) {
         self.number = number
         self.node = node
-        user = "@u\(number):sim.example"
-        device = "D\(number)"
+        user = UserID(trusted: "@u\(number):sim.example")
+        device = DeviceID(trusted: "D\(number)")
     }
 
     /// Something under way.
@@ -53,7 +53,7 @@ struct Client {
 
     enum Goal: Hashable {
         case account
-        case alias(String)
+        case alias(RoomAlias)
         case room(Int)
         case join(Int)
         case message(room: Int, text: String)

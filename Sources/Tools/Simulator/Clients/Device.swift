@@ -12,9 +12,9 @@ struct Device {
             case login
             case logout
             /// Adds a tag to those that a room has.
-            case tag(String, room: String)
-            case receipt(event: String, room: String)
-            case typing(room: String, milliseconds: UInt64)
+            case tag(ByteString, room: RoomID)
+            case receipt(event: EventID, room: RoomID)
+            case typing(room: RoomID, milliseconds: UInt64)
             /// Only asks whether the token is good.
             case look
         }
@@ -22,8 +22,8 @@ struct Device {
         var device: Int
         /// Answers to earlier ones that were given up count for nothing.
         var number: UInt64
-        var user: String
-        var name: String
+        var user: UserID
+        var name: DeviceID
         var home: PartitionID
         /// Only the MAC of a token is ever stored.
         var token: [UInt8]
@@ -42,7 +42,7 @@ struct Device {
     let number: Int
     /// The client whose account it is on.
     let owner: Int
-    let name: String
+    let name: DeviceID
     var standing = Standing.loggedOut
     var request: Request?
     /// How many times it has logged in: each gives it another token.
@@ -52,7 +52,7 @@ struct Device {
     init(_ number: Int, owner: Int) {
         self.number = number
         self.owner = owner
-        name = "E\(number)"
+        name = DeviceID(trusted: "E\(number)")
     }
 
     /// Something new to do, or the same once more (`again`).
@@ -108,9 +108,9 @@ struct Devices {
     /// Requests with tokens that were logged out.
     var void: [Device.Request] = []
     /// By user and room.
-    var tags: [String: [String: Set<String>]] = [:]
+    var tags: [UserID: [RoomID: Set<ByteString>]] = [:]
     /// The last event that each user has said to have read, by room.
-    var receipts: [String: [String: [String]]] = [:]
+    var receipts: [UserID: [RoomID: [EventID]]] = [:]
     /// Nobody types any more after that.
     var typingEnds: UInt64 = 0
 

@@ -1,19 +1,21 @@
 import MatrixModel
+import Primitives
 
 /// What one device was told of the rooms it follows, by one `/sync` after the other.
 struct Follower {
     /// A room's events as they came.
     struct Sight {
-        private(set) var events: [String] = []
-        private var known: Set<String> = []
+        private(set) var events: [EventID] = []
+        private var known: Set<EventID> = []
         /// Where in `events` the server said that it left some out.
         private(set) var cuts: Set<Int> = []
 
-        func knows(_ event: String) -> Bool { known.contains(event) }
+        func knows(_ event: EventID) -> Bool { known.contains(event) }
 
         fileprivate mutating func add(_ timeline: JSONView) throws(Violation) {
             if timeline["limited"]?.bool == true { cuts.insert(events.count) }
-            for event in timeline["events"]?.elements.compactMap({ $0["event_id"]?.string }) ?? [] {
+            let ids = timeline["events"]?.elements.compactMap { $0["event_id"]?.string } ?? []
+            for event in ids.map(EventID.init(trusted:)) {
                 guard known.insert(event).inserted else {
                     throw Violation("a sync repeats nothing", "event \(event) came again")
                 }
@@ -27,11 +29,11 @@ struct Follower {
     /// Counts its polls: answers to earlier ones that were given up count for nothing.
     private(set) var poll: UInt64 = 0
     private(set) var since: String?
-    private(set) var rooms: [String: Sight] = [:]
+    private(set) var rooms: [RoomID: Sight] = [:]
     private(set) var own = OwnWrites()
     private(set) var correspondence = Correspondence()
     /// Who types, by room, as far as it was told: until it hears otherwise, they go on.
-    private(set) var typists: [String: [String]] = [:]
+    private(set) var typists: [RoomID: [UserID]] = [:]
 
     init(node: Int) { self.node = node }
 
@@ -51,9 +53,10 @@ struct Follower {
         let answer = try JSONDocument(parsing: body).root
         if let joined = answer["rooms"]?["join"] {
             for member in joined.members {
-                hearTyping(member.value["ephemeral"]?["events"], in: member.key)
+                let room = RoomID(trusted: member.key)
+                hearTyping(member.value["ephemeral"]?["events"], in: room)
                 guard let timeline = member.value["timeline"] else { continue }
-                try rooms[member.key, default: Sight()].add(timeline)
+                try rooms[room, default: Sight()].add(timeline)
             }
         }
         own.hear(answer, at: moment)
@@ -61,19 +64,19 @@ struct Follower {
         since = answer["next_batch"]?.string
     }
 
-    private mutating func hearTyping(_ events: JSONView?, in room: String) {
+    private mutating func hearTyping(_ events: JSONView?, in room: RoomID) {
         let typing = events?.elements.first { $0["type"]?.string == "m.typing" }
         guard let typing else { return }
         let users = typing["content"]?["user_ids"]?.elements.compactMap { $0.string } ?? []
-        typists[room] = users.isEmpty ? nil : users
+        typists[room] = users.isEmpty ? nil : users.map(UserID.init(trusted:))
     }
 
     /// Holds what was told of a room against its whole timeline.
-    func check(_ room: String, against timeline: [String]) throws(Violation) {
+    func check(_ room: RoomID, against timeline: [EventID]) throws(Violation) {
         guard let sight = rooms[room] else {
             throw Violation("a sync leaves nothing out", "nothing of \(room) was ever told")
         }
-        var places: [String: Int] = [:]
+        var places: [EventID: Int] = [:]
         for (place, event) in timeline.enumerated() { places[event] = place }
         var next: Int?
         for (number, event) in sight.events.enumerated() {

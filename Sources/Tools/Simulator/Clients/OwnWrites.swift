@@ -1,10 +1,11 @@
 import MatrixModel
+import Primitives
 
 /// What somebody did and was told so: the next that their device is told has it, whichever node it asks.
 struct OwnWrites {
     enum Write: Hashable, Sendable {
-        case event(String, room: String)
-        case room(String)
+        case event(EventID, room: RoomID)
+        case room(RoomID)
         /// Account data, by its number: the last takes the place of all before it.
         case item(UInt64)
     }
@@ -15,11 +16,11 @@ struct OwnWrites {
     private var expected: Set<Write> = []
     private(set) var asked: UInt64 = 0
     /// When events of a room were last left out: earlier ones may have been among them.
-    private var cuts: [String: UInt64] = [:]
+    private var cuts: [RoomID: UInt64] = [:]
     private var lastItem: UInt64 = 0
 
     /// - Parameter began: when it was first asked for: it may have happened at any time since.
-    mutating func add(_ write: Write, began: UInt64, _ sights: [String: Follower.Sight]) {
+    mutating func add(_ write: Write, began: UInt64, _ sights: [RoomID: Follower.Sight]) {
         let isKnown =
             switch write {
             case .event(let event, let room):
@@ -38,7 +39,7 @@ struct OwnWrites {
     mutating func hear(_ answer: JSONView, at moment: UInt64) {
         if let joined = answer["rooms"]?["join"] {
             for member in joined.members {
-                let room = member.key
+                let room = RoomID(trusted: member.key)
                 open.remove(.room(room))
                 guard let timeline = member.value["timeline"] else { continue }
                 if timeline["limited"]?.bool == true {
@@ -47,7 +48,8 @@ struct OwnWrites {
                 }
                 guard let events = timeline["events"] else { continue }
                 for event in events.elements {
-                    if let id = event["event_id"]?.string { open.remove(.event(id, room: room)) }
+                    guard let id = event["event_id"]?.string else { continue }
+                    open.remove(.event(EventID(trusted: id), room: room))
                 }
             }
         }
@@ -66,7 +68,7 @@ struct OwnWrites {
 }
 
 extension OwnWrites.Write {
-    fileprivate var room: String? {
+    fileprivate var room: RoomID? {
         if case .event(_, let room) = self { room } else { nil }
     }
 }

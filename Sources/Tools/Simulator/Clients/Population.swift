@@ -14,7 +14,7 @@ struct Population {
     }
 
     struct Room {
-        let id: String
+        let id: RoomID
         let partition: PartitionID
         /// Whether its creation was acknowledged.
         var isOpen = false
@@ -26,9 +26,9 @@ struct Population {
     private(set) var rooms: [Room] = []
     private(set) var acknowledged: [Acknowledged] = []
     /// One-time keys that somebody was handed.
-    var keysHandedOut: Set<String> = []
+    var keysHandedOut: Set<ByteString> = []
     /// Letters that were taken, by whom they are for, and who wrote them.
-    var letters: [Int: [String: [UInt64]]] = [:]
+    var letters: [Int: [UserID: [UInt64]]] = [:]
     /// Nobody begins anything new any more.
     var isClosing = false
     /// How often everybody has done something for the last time.
@@ -78,15 +78,19 @@ struct Population {
         }
         let wanted = map.all[number % map.count]
         let errand = clients[number].errands
-        let name = (0...).lazy.map { "#last\($0)-\(number)-\(errand):sim.example" }
-            .first { [map] in map.partition(of: $0) == wanted }!
+        let name = (0...).lazy.map {
+            RoomAlias(trusted: "#last\($0)-\(number)-\(errand):sim.example")
+        }
+        .first { [map] in map.partition(of: $0) == wanted }!
         let (action, partition) = request(for: .alias(name), of: clients[number])
         clients[number].begin(.alias(name), action, in: partition, at: moment)
         clients[number].isDone = true
     }
 
     private mutating func nextGoal(of client: Client) -> Client.Goal {
-        let name = "\(Acts.prefix)\(client.number)-\(client.errands):sim.example"
+        let name = RoomAlias(
+            trusted: "\(Acts.prefix)\(client.number)-\(client.errands):sim.example"
+        )
         guard client.keyID != nil else { return .account }
         let open = rooms.indices.filter { rooms[$0].isOpen && !client.rooms.contains($0) }
         if client.rooms.isEmpty || chance.happens(.perMille(30)) {
@@ -117,7 +121,7 @@ struct Population {
     }
 
     private func room(number: Int) -> Room {
-        let id = "!r\(number):sim.example"
+        let id = RoomID(trusted: "!r\(number):sim.example")
         return Room(id: id, partition: map.partition(of: id))
     }
 
@@ -143,7 +147,7 @@ struct Population {
         case .alias(let name):
             let alias = ReserveAlias(
                 alias: name,
-                roomID: "!none:sim.example",
+                roomID: RoomID(trusted: "!none:sim.example"),
                 creator: client.user,
                 confirm: true
             )
@@ -153,7 +157,7 @@ struct Population {
         case .join(let number):
             let join = EventIntent(
                 type: "m.room.member",
-                stateKey: client.user,
+                stateKey: ByteString(client.user),
                 content: Array(#"{"membership":"join"}"#.utf8)
             )
             return (send(join, to: number, by: client, answersRoom: true), rooms[number].partition)
@@ -173,7 +177,7 @@ struct Population {
         case .accountData:
             let item = SetAccountData(
                 userID: client.user,
-                roomID: "",
+                roomID: nil,
                 type: "sim.item",
                 content: Array(#"{"value":\#(client.errands)}"#.utf8)
             )
@@ -234,7 +238,7 @@ struct Population {
     }
 
     private func creation(of room: Room, by client: Client) -> CreateRoom {
-        func state(_ type: String, _ key: String, _ content: String) -> EventIntent {
+        func state(_ type: ByteString, _ key: ByteString, _ content: String) -> EventIntent {
             EventIntent(type: type, stateKey: key, content: Array(content.utf8))
         }
         return CreateRoom(
@@ -248,7 +252,7 @@ struct Population {
             roomID: room.id,
             events: [
                 state("m.room.create", "", #"{"room_version":"11"}"#),
-                state("m.room.member", client.user, #"{"membership":"join"}"#),
+                state("m.room.member", ByteString(client.user), #"{"membership":"join"}"#),
                 state("m.room.join_rules", "", #"{"join_rule":"public"}"#),
                 state("m.room.encryption", "", #"{"algorithm":"sim"}"#),
             ],

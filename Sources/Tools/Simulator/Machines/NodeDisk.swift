@@ -124,7 +124,7 @@ final class NodeDisk {
 
     /// Makes this the disk of a founder of a cluster.
     func found(_ cluster: ClusterID, as replica: ReplicaID, of voters: [ReplicaID]) throws {
-        let clock = HybridTimestamp(milliseconds: MachineClock.firstDate)
+        let clock = HybridTimestamp(MachineClock.firstDate)
         var founding = Founding(cluster, clock: clock)
         for partition in places.partitions.sorted() {
             var log = try MessageLog.recover(partition, from: self.log, mark: nil).log

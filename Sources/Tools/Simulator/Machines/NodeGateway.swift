@@ -32,7 +32,7 @@ final class NodeGateway: Sendable {
             contact,
             lag: { node.lagMilliseconds($0) },
             ask: { reading.catchUp($0, $1) },
-            milliseconds: { node.time.monotonic() / 1_000_000 },
+            now: node.time.monotonic,
             schedule: schedule
         )
         reading.whenTokensEnd { [sessions] in sessions.remove($0, devices: $1) }
@@ -104,7 +104,7 @@ final class NodeGateway: Sendable {
                 try reading.setTyping(
                     request.user,
                     in: room,
-                    until: node.time.wall() + milliseconds
+                    until: node.time.wall().adding(milliseconds: milliseconds)
                 )
                 tell(request, .done)
             } catch {
@@ -132,7 +132,7 @@ final class NodeGateway: Sendable {
     }
 
     /// Tags are one item of account data: it is read, changed, and put back in the place of what was read.
-    private func edit(_ request: Device.Request, _ tag: String, _ room: String, left: Int) {
+    private func edit(_ request: Device.Request, _ tag: ByteString, _ room: RoomID, left: Int) {
         reading.latest([request.user]) { [self] result in
             do {
                 guard let account = try result.get().account(request.user) else {
@@ -141,8 +141,10 @@ final class NodeGateway: Sendable {
                 let stored = try account.storedAccountData("m.tag", in: room)
                 let content = stored.value.flatMap { try? JSONValue(parsing: $0) }
                 var tags = content?["tags"]?.members ?? []
-                guard !tags.contains(where: { $0.key == tag }) else { return tell(request, .done) }
-                tags.append(JSONValue.Member(tag, .object([])))
+                guard !tags.contains(where: { ByteString($0.key) == tag }) else {
+                    return tell(request, .done)
+                }
+                tags.append(JSONValue.Member(tag.raw, .object([])))
                 let item = SetAccountData(
                     userID: request.user,
                     roomID: room,
@@ -167,7 +169,7 @@ final class NodeGateway: Sendable {
         }
     }
 
-    private func read(_ request: Device.Request, _ event: String, _ room: String) {
+    private func read(_ request: Device.Request, _ event: EventID, _ room: RoomID) {
         reading.latest([room]) { [self] result in
             do {
                 let position = try result.get().receiptTarget(

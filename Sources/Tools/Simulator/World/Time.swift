@@ -1,4 +1,5 @@
 import MultiRaft
+import Primitives
 import Synchronization
 
 /// The one time that all of a simulation shares, and that nobody in it can read.
@@ -16,8 +17,8 @@ final class TrueTime: Sendable {
 /// What one machine takes for the time: a clock that runs a little too fast or too slow, and a date
 /// that somebody sets now and then.
 final class MachineClock: Sendable {
-    /// Milliseconds since 1970 when a simulation begins.
-    static let firstDate: UInt64 = 1_800_000_000_000
+    /// The wall-clock time at the start of a simulation.
+    static let firstDate = WallTime(milliseconds: 1_800_000_000_000)
     private static let million: Int64 = 1_000_000
 
     private let truth: TrueTime
@@ -37,7 +38,8 @@ final class MachineClock: Sendable {
     }
 
     /// The first true moment at which the clock shows at least so much.
-    func moment(of reading: UInt64) -> UInt64 {
+    func moment(of time: MonotonicTime) -> UInt64 {
+        let reading = time.nanoseconds
         guard reading > first else { return 0 }
         let passed = Int64(reading - first)
         let rate = Self.million + driftPerMillion
@@ -51,11 +53,11 @@ final class MachineClock: Sendable {
 
     var time: NodeTime {
         NodeTime(
-            monotonic: { [self] in reading(at: Int64(truth.now)) },
+            monotonic: { [self] in MonotonicTime(nanoseconds: reading(at: Int64(truth.now))) },
             wall: { [self] in
                 let passed = reading(at: Int64(truth.now)) - first
-                let date = Int64(Self.firstDate + passed / 1_000_000)
-                return UInt64(date + dateOffset.load(ordering: .relaxed))
+                let date = Int64(Self.firstDate.milliseconds + passed / 1_000_000)
+                return WallTime(milliseconds: UInt64(date + dateOffset.load(ordering: .relaxed)))
             }
         )
     }

@@ -3,6 +3,7 @@ import ArgumentParser
 import Backups
 import Glibc
 import KeyFiles
+import Primitives
 import Threads
 
 struct BackupDrillCommand: ParsableCommand {
@@ -71,7 +72,9 @@ struct BackupDrillCommand: ParsableCommand {
             throw Outcome.fail(Self.message(error), Outcome.refused)
         }
         defer { server.remove() }
-        var note: [AdminValue.Member] = [.init("began_at", .integer(Int64(wallMilliseconds())))]
+        var note: [AdminValue.Member] = [
+            .init("began_at", .integer(Int64(WallTime.now.milliseconds)))
+        ]
         do {
             let done = try drill(on: server, with: recoveryFile)
             node.show(.object(done.shown))
@@ -103,12 +106,12 @@ struct BackupDrillCommand: ParsableCommand {
         on server: DrillServer,
         with recoveryFile: String
     ) throws -> (shown: [AdminValue.Member], noted: [AdminValue.Member]) {
-        let began = wallMilliseconds()
+        let began = WallTime.now
         Terminal.note("Restoring the backup into a temporary directory in \(parent)\n")
         let restored = try server.restore(with: recoveryFile, from: place)
         Terminal.note("Starting a temporary server from the restored data\n")
         let opened = try server.ask("messages.sample")["messages_decrypted"] ?? 0
-        let taken = wallMilliseconds() - began
+        let taken = WallTime.now.milliseconds(since: began)
         let both: [AdminValue.Member] = [
             .init("entries", restored["entries"] ?? 0), .init("messages_decrypted", opened),
         ]

@@ -107,8 +107,8 @@ struct ClusterLivenessTests {
         try cluster.run(milliseconds: 3_000)
         func error() -> Int64 {
             let machine = cluster.machines[0]
-            let agreed = machine.node?.agreedMilliseconds(at: machine.clock.wall) ?? 0
-            return Int64(agreed) - Int64(cluster.machines[1].clock.wall)
+            let agreed = machine.node?.agreedMilliseconds(at: machine.clock.wall) ?? .zero
+            return Int64(agreed.milliseconds) - Int64(cluster.machines[1].clock.wall.milliseconds)
         }
         #expect(error().magnitude < 5_000)
         cluster.crash(2)
@@ -153,7 +153,7 @@ struct ClusterLivenessTests {
         #expect(try isRecorded(2, on: other))
         let log = cluster.machines[off].log
         let tail = try MessageLog.recover(partition, from: log, mark: nil).log.tail.clock
-        let now = cluster.machines[other].clock.wall
+        let now = cluster.machines[other].clock.wall.milliseconds
         for clock in [tail, try ClockFloor.stored(in: log)] {
             #expect((now - 2_000...now + 500).contains(clock.milliseconds))
         }
@@ -187,8 +187,9 @@ struct ClusterLivenessTests {
         machine.isBusy = false
         #expect(try cluster.run(atMost: 15_000) { cluster.hasLeaders(among: [0, 1]) } != nil)
         try cluster.run(milliseconds: 3_000)
-        let agreed = Int64(try #require(machine.node).agreedMilliseconds(at: machine.clock.wall))
-        #expect((agreed - Int64(cluster.machines[1].clock.wall)).magnitude < 500)
+        let agreed = try #require(machine.node).agreedMilliseconds(at: machine.clock.wall)
+        let reference = cluster.machines[1].clock.wall
+        #expect((Int64(agreed.milliseconds) - Int64(reference.milliseconds)).magnitude < 500)
     }
 
     @Test("An idle partition closes time on every node, less than a second behind")
@@ -199,7 +200,7 @@ struct ClusterLivenessTests {
             for machine in cluster.machines {
                 for partition in cluster.partitions {
                     let closed = machine.node?.closed(partition).milliseconds ?? 0
-                    #expect(closed + 1_000 > machine.clock.wall)
+                    #expect(closed + 1_000 > machine.clock.wall.milliseconds)
                 }
             }
         }
@@ -227,7 +228,8 @@ struct ClosedTimeTests {
             try MessageLog.recover(partition, from: cluster.machines[0].log, mark: nil)
                 .log.tail.clock
         }
-        #expect(try #require(last.min()).milliseconds > cluster.machines[0].clock.wall + 7_000_000)
+        let now = cluster.machines[0].clock.wall
+        #expect(try #require(last.min()).wallTime > now.adding(milliseconds: 7_000_000))
         for machine in cluster.machines {
             for partition in cluster.partitions {
                 #expect(try #require(machine.node?.closed(partition)) >= last.max() ?? .zero)

@@ -5,6 +5,7 @@ import MessageLog
 import Partitions
 import Primitives
 import Synchronization
+import TestLiterals
 import Testing
 
 import MultiRaft

@@ -8,6 +8,7 @@ import Primitives
 import Projections
 import Raft
 import Synchronization
+import TestLiterals
 
 import MultiRaft
 
@@ -31,11 +32,14 @@ final class WatchedCluster {
         private let passed = Mutex<(monotonic: UInt64, ahead: Int64)>((1, 0))
         func pass(_ nanoseconds: UInt64) { passed.withLock { $0.monotonic += nanoseconds } }
         func setAhead(milliseconds: Int64) { passed.withLock { $0.ahead = milliseconds } }
-        var monotonic: UInt64 { passed.withLock { $0.monotonic } }
-        var wall: UInt64 {
-            passed.withLock {
+        var monotonic: MonotonicTime {
+            MonotonicTime(nanoseconds: passed.withLock { $0.monotonic })
+        }
+        var wall: WallTime {
+            let milliseconds = passed.withLock {
                 UInt64(WatchedCluster.firstDate + Int64($0.monotonic / 1_000_000) + $0.ahead)
             }
+            return WallTime(milliseconds: milliseconds)
         }
     }
 

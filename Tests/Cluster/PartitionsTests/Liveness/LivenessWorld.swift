@@ -64,10 +64,11 @@ struct LivenessWorld {
     mutating func chance(_ percent: UInt64) -> Bool { random.next() % 100 < percent }
     mutating func pick(_ count: Int) -> Int { Int(random.next() % UInt64(count)) }
 
-    func clock(of place: Int) -> UInt64 {
+    func clock(of place: Int) -> MonotonicTime {
         let node = nodes[place]
         let now = node.suspendedAt ?? now
-        return node.offset + UInt64(Int64(now) + Int64(now / 1_000_000) * node.fast)
+        let elapsed = UInt64(Int64(now) + Int64(now / 1_000_000) * node.fast)
+        return MonotonicTime(nanoseconds: node.offset + elapsed)
     }
 
     mutating func run(milliseconds: UInt64) throws {
@@ -100,7 +101,7 @@ struct LivenessWorld {
             inputs,
             now: time,
             // Set by somebody, and the same for all.
-            wallMilliseconds: now / 1_000_000,
+            wallTime: WallTime(milliseconds: now / 1_000_000),
             syncs: nodes[place].syncs,
             steps: nodes[place].steps
         )

@@ -1,5 +1,6 @@
 import Partitions
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Support between nodes")
@@ -126,23 +127,29 @@ struct NodeLivenessTests {
     @Test("A node without peers says nothing, asks its disk for nothing, and sleeps")
     func alone() {
         var liveness = NodeLiveness(NodeID(1), life: 1)
-        #expect(liveness.due == .max)
+        #expect(liveness.due == .distantFuture)
         let output = liveness.run(
             [.peers([NodeID(1)])],
-            now: 5,
-            wallMilliseconds: 0,
+            now: MonotonicTime(nanoseconds: 5),
+            wallTime: .zero,
             syncs: 0,
             steps: 0
         )
         #expect(output.messages.isEmpty && !output.asksDisk && output.support == nil)
-        #expect(liveness.due == .max)
+        #expect(liveness.due == .distantFuture)
     }
 
     @Test("Whose process has ended is supported no more, and is again once it asks")
     func ended() throws {
         var liveness = NodeLiveness(NodeID(1), life: 1)
         func given(_ input: LivenessInput) -> [NodeSupport.Given]? {
-            liveness.run([input], now: 5, wallMilliseconds: 0, syncs: 0, steps: 0).support?.given
+            liveness.run(
+                [input],
+                now: MonotonicTime(nanoseconds: 5),
+                wallTime: .zero,
+                syncs: 0,
+                steps: 0
+            ).support?.given
         }
         func request(at moment: UInt64) -> LivenessInput {
             .message(
@@ -150,7 +157,7 @@ struct NodeLivenessTests {
                     SupportRequest(
                         from: NodeID(2),
                         life: 1,
-                        sentNanoseconds: moment,
+                        sentNanoseconds: MonotonicTime(nanoseconds: moment),
                         nanoseconds: 1_000_000_000
                     )
                 )
@@ -187,13 +194,13 @@ struct NodeLivenessTests {
             found: UInt64,
             floor: UInt64,
             at moment: UInt64,
-            begun: UInt64 = 0
+            begun: WallTime = .zero
         ) -> [LivenessInput] {
             let request = SupportRequest(
                 from: NodeID(2),
                 life: life,
                 begunMilliseconds: begun,
-                sentNanoseconds: moment,
+                sentNanoseconds: MonotonicTime(nanoseconds: moment),
                 nanoseconds: 1_000_000_000,
                 foundFloor: HybridTimestamp(found),
                 floor: HybridTimestamp(floor)
@@ -202,7 +209,13 @@ struct NodeLivenessTests {
         }
         var liveness = NodeLiveness(NodeID(1), life: 1)
         func answer(_ inputs: [LivenessInput]) -> SupportAnswer? {
-            let output = liveness.run(inputs, now: 5, wallMilliseconds: 0, syncs: 0, steps: 0)
+            let output = liveness.run(
+                inputs,
+                now: MonotonicTime(nanoseconds: 5),
+                wallTime: .zero,
+                syncs: 0,
+                steps: 0
+            )
             guard case .answer(let answer)? = output.messages.first?.message else { return nil }
             return answer
         }
@@ -218,7 +231,7 @@ struct NodeLivenessTests {
         #expect(answer(request(3, found: 10, floor: 10, at: 4, begun: 9))?.life == 4)
         // On its own disks, and on empty ones.
         #expect(answer(request(4, found: 60, floor: 60, at: 4))?.nanoseconds == 1_000_000_000)
-        let beginning = NodeLiveness.beginning(wallMilliseconds: 1).raw
+        let beginning = NodeLiveness.beginning(now: 1).raw
         #expect(answer(request(1, found: beginning, floor: 0, at: 5))?.nanoseconds == 1_000_000_000)
     }
 }

@@ -1,5 +1,6 @@
 import MatrixModel
 import MatrixRules
+import Primitives
 
 func json(_ text: String) -> JSONView {
     do {
@@ -24,7 +25,7 @@ struct RoomFixture {
     var levels: PowerLevels?
     var joinRules: JoinRules = JoinRules(.invite)
     var memberships: [UserID: Membership] = [alice: .join, bob: .join]
-    var thirdPartyInvites: [String: ThirdPartyInvite] = [:]
+    var thirdPartyInvites: [ByteString: ThirdPartyInvite] = [:]
 
     init(_ version: RoomVersion, additionalCreators: [UserID] = [], isFederated: Bool = true) {
         self.version = version

@@ -1,5 +1,6 @@
 import MatrixModel
 import MatrixRules
+import Primitives
 import Testing
 
 @Suite("Authorization: third-party invites")

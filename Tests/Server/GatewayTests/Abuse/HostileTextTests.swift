@@ -72,7 +72,7 @@ struct HostileTextTests {
         try await TestServer.run({ $0.secondFactorFor = .nobody }) { server in
             let owner = try await server.user("olga", as: .owner)
             _ = try await server.user("alice")
-            let roles = RoleAdministration(server.gateway, by: owner.id)
+            let roles = RoleAdministration(server.gateway, by: UserID(trusted: owner.id))
             let erasure = try await roles.askToErase(person: "alice")
             // A value of 255 bytes passes the length check, and then fails for another reason.
             for count in [255, 256] {

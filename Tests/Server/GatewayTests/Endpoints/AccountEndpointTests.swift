@@ -251,7 +251,7 @@ struct AccountEndpointTests {
                 cost: PasswordCost(passes: 2, memoryKiB: 32, lanes: 1)
             )
             let account = CreateAccount(
-                userID: user,
+                userID: UserID(trusted: user),
                 passwordHash: try #require(old),
                 isAdministrator: false,
                 device: nil

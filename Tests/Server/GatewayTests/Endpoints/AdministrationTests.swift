@@ -2,6 +2,7 @@ import Gateway
 import Homeserver
 import MatrixModel
 import Reading
+import TestLiterals
 import Testing
 import Threads
 
@@ -67,7 +68,7 @@ struct AdministrationTests {
                     continuation.resume(
                         with: Result {
                             try gateway.waiting {
-                                try await RoomAdministration(gateway).shred(room)
+                                try await RoomAdministration(gateway).shred(RoomID(trusted: room))
                             }
                         }
                     )

@@ -1,4 +1,5 @@
 import MatrixModel
+import Primitives
 import Providers
 import Testing
 
@@ -41,6 +42,8 @@ struct DirectoryLoginTests {
             as [(UInt64, UInt64)]
     )
     func evenTime(later: UInt64, end: UInt64) {
-        #expect(EvenTime.fullSecond(since: 5, now: 5 + later) == end)
+        let asked = MonotonicTime(milliseconds: 5)
+        let answered = EvenTime.fullSecond(since: asked, now: asked.adding(milliseconds: later))
+        #expect(answered == MonotonicTime(milliseconds: end))
     }
 }

@@ -3,6 +3,8 @@ import Homeserver
 import Keyspace
 import MatrixModel
 import MultiRaft
+import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Uploaded files")
@@ -265,7 +267,7 @@ struct MediaTests {
             let faces = try await server.gateway.picturesOfRooms()
             try await server.gateway.removeExpiredMedia(
                 in: server.node.map.partition(of: alice.id),
-                before: .max,
+                before: .distantFuture,
                 sparing: faces
             )
             #expect(try await get(bob, own).status == 200)

@@ -28,19 +28,21 @@ struct OpenIDTests {
     }
 
     private func tokens(of user: String, on server: TestServer) throws -> [ExpiringName] {
-        try server.node.view().reader(server.node.map.partition(of: user)).openIDTokens(of: user)
+        try server.node.view().reader(server.node.map.partition(of: user)).openIDTokens(
+            of: UserID(trusted: user)
+        )
     }
 
     private func issue(
         _ text: some StringProtocol,
         of user: String,
-        expiresAt: UInt64,
+        expiresAt: WallTime,
         on server: TestServer
     ) async throws {
         let mac = AccessToken.mac(String(text), key: server.gateway.node.tokenKey)
         let token = ExpiringName(mac, until: expiresAt)
         _ = try await server.gateway.perform(
-            .issueOpenIDToken(IssueOpenIDToken(userID: user, token: token)),
+            .issueOpenIDToken(IssueOpenIDToken(userID: UserID(trusted: user), token: token)),
             in: server.node.map.partition(of: user)
         )
     }
@@ -74,13 +76,13 @@ struct OpenIDTests {
             let token = try await request(alice)
             let kept = try #require(try tokens(of: alice.id, on: server).first)
             #expect(kept.name == AccessToken.mac(token, key: server.gateway.node.tokenKey))
-            let left = kept.expiresAt - wallMilliseconds()
+            let left = kept.expiresAt.milliseconds(since: .now)
             #expect((3_500_000...3_600_000).contains(left))
 
             let other = token.prefix { $0 != "." } + ".another"
-            try await issue(other, of: alice.id, expiresAt: wallMilliseconds(), on: server)
+            try await issue(other, of: alice.id, expiresAt: .now, on: server)
             try await ask(server, other).expect(401, "M_UNKNOWN_TOKEN")
-            try await issue(other, of: alice.id, expiresAt: .max, on: server)
+            try await issue(other, of: alice.id, expiresAt: .distantFuture, on: server)
             try await ask(server, other).expect(200)
             #expect(try tokens(of: alice.id, on: server).count == 2, "the expired one is gone")
 

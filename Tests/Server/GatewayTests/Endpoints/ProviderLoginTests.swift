@@ -66,7 +66,7 @@ struct ProviderLoginTests: ProviderVisiting {
                 // A day later.
                 let fresh = try await root.holder(named: "ada")
                 var row = fresh.row
-                row.lapsesAt -= 25 * 3_600_000
+                row.lapsesAt = row.lapsesAt.subtracting(milliseconds: 25 * 3_600_000)
                 _ = try await server.gateway.perform(
                     .setRole(SetRole(fresh, to: row)),
                     in: .control
@@ -78,7 +78,7 @@ struct ProviderLoginTests: ProviderVisiting {
                 #expect(try await role(in: "it", "audit") == .auditor)
                 #expect(try await role(in: "owner", "IT") == .person)
                 let sam = try await server.user("sam", as: .support)
-                try await RoleAdministration(server.gateway, by: sam.id).patronize(
+                try await RoleAdministration(server.gateway, by: UserID(trusted: sam.id)).patronize(
                     "ada",
                     by: .supportUsers,
                     isNew: false

@@ -134,7 +134,7 @@ struct PusherTests {
             #expect(try await count(world.alice) == 1)
 
             let (changes, changed) = AsyncStream.makeStream(of: Void.self)
-            let alice = world.alice.id
+            let alice = UserID(trusted: world.alice.id)
             world.server.feed.hearAll {
                 for case .user(let user, .pushers) in $0 where user == alice { changed.yield() }
             }
@@ -168,7 +168,9 @@ struct PusherTests {
             let (alice, outside) = (world.alice, world.outside)
             let (events, event) = AsyncStream.makeStream(of: String.self)
             world.server.feed.hearAll {
-                for case .user(alice.id, .pushers) in $0 { event.yield("pusher removed") }
+                for case .user(UserID(trusted: alice.id), .pushers) in $0 {
+                    event.yield("pusher removed")
+                }
             }
             var iterator = events.makeAsyncIterator()
             outside.waitWithAnswer()

@@ -8,6 +8,7 @@ import MatrixModel
 import MultiRaft
 import Primitives
 import Reading
+import TestLiterals
 import Testing
 import Threads
 
@@ -48,14 +49,14 @@ private struct Given: Sendable {
     var afterItsEnd: Given {
         let tokens = RenewableTokens(key: user.server.gateway.node.tokenKey)
         guard let token = tokens.read(user.token, .ending) else { return self }
-        return renumbered(token.renewal, endsAt: wallMilliseconds())
+        return renumbered(token.renewal, endsAt: WallTime.now)
     }
 
     /// As if it had been renewed so often.
-    func renumbered(_ renewal: UInt64, endsAt: UInt64) -> Given {
+    func renumbered(_ renewal: UInt64, endsAt: WallTime) -> Given {
         let tokens = RenewableTokens(key: user.server.gateway.node.tokenKey)
         guard let token = tokens.read(user.token, .ending) else { return self }
-        func mint(_ kind: AccessToken.Kind, _ endsAt: UInt64) -> JSONValue {
+        func mint(_ kind: AccessToken.Kind, _ endsAt: WallTime) -> JSONValue {
             .string(
                 tokens.mint(
                     kind,
@@ -286,10 +287,10 @@ struct RefreshTests {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
             let given = try await alice.renewing(device: "POT")
-            let later = given.renumbered(7, endsAt: .max)
+            let later = given.renumbered(7, endsAt: .distantFuture)
             #expect(try await later.isIn)
             #expect(try await later.renewed().isIn)
-            let latest = given.renumbered(12, endsAt: .max)
+            let latest = given.renumbered(12, endsAt: .distantFuture)
             #expect(try await latest.renewed().isIn)
             try await later.renew().expect(401, "M_UNKNOWN_TOKEN")
         }

@@ -3,6 +3,7 @@ import Gateway
 import Homeserver
 import KeyValue
 import Keyspace
+import MatrixModel
 import MultiRaft
 import Primitives
 import Projections
@@ -12,7 +13,9 @@ import Testing
 @Suite("Reports")
 struct ReportTests {
     private func reports(of room: String, on server: TestServer) throws -> [OpenReport] {
-        try server.node.view().reader(server.node.map.partition(of: room)).reports(of: room)
+        try server.node.view().reader(server.node.map.partition(of: room)).reports(
+            of: ByteString(room)
+        )
     }
 
     private func reason(_ report: OpenReport, on server: TestServer) throws -> String {
@@ -38,13 +41,13 @@ struct ReportTests {
             try await bob.post("/join/\(room)")
             try await bob.post("/rooms/\(room)/report/\(event)", #"{"reason":"it hurts"}"#)
             let found = try reports(of: room, on: server)
-            #expect(found.map(\.eventID) == ["", event])
-            #expect(found.map(\.userID) == [bob.id, bob.id])
+            #expect(found.map(\.eventID?.raw) == [nil, event])
+            #expect(found.map(\.userID.raw) == [bob.id, bob.id])
             #expect(found[0].row.sealedReason == [])
             #expect(try reason(found[1], on: server) == "it hurts")
             let shown = try await server.gateway.reading.latestOfAll().reports()
             #expect(shown.map(\.reason) == [nil, "it hurts"])
-            #expect(shown.map(\.sender) == [nil, alice.id])
+            #expect(shown.map(\.sender?.raw) == [nil, alice.id])
 
             try await bob.post("/rooms/\(room)/report/\(event)", #"{"reason":"still"}"#)
             let again = try reports(of: room, on: server)
@@ -73,8 +76,8 @@ struct ReportTests {
             }
             try await bob.post("/users/\(bob.id)/report", "{}")
             let shown = try await server.gateway.reading.latestOfAll().reports()
-            #expect(shown.map(\.report.roomID) == [bob.id, bob.id])
-            #expect(shown.map(\.report.userID) == [alice.id, bob.id])
+            #expect(shown.map(\.report.roomID.raw) == [bob.id, bob.id])
+            #expect(shown.map(\.report.userID.raw) == [alice.id, bob.id])
             #expect(shown.map(\.reason) == ["still", nil])
             #expect(shown.allSatisfy { $0.report.isOfUser && $0.sender == nil })
             let partition = server.node.map.partition(of: bob.id)

@@ -30,7 +30,7 @@ struct RoleTests {
                 try await accounts.deactivate("olga", erase: true)
             }
             await #expect(throws: MatrixError.self) {
-                try await accounts.lock(olga.id, byDirectory: true)
+                try await accounts.lock(UserID(trusted: olga.id), byDirectory: true)
             }
             let close =
                 #"{"auth":{"type":"m.login.password","user":"olga","password":"secret-olga"}}"#
@@ -39,7 +39,7 @@ struct RoleTests {
             try await browser.logIn("olga")
             try await browser.send(["do": "close", "sure": olga.id], to: "account")
             #expect(browser.text.contains("last owner"))
-            let still = try await server.gateway.holder(olga.id)
+            let still = try await server.gateway.holder(UserID(trusted: olga.id))
             #expect(still.role == .owner && still.obstacle == nil)
             _ = try await accounts.lock("otto", false)
             try await olga.ask("POST", "/account/deactivate", close).expect(200)
@@ -104,8 +104,14 @@ struct RoleTests {
             let sam = try await server.user("sam", as: .support)
             _ = try await server.user("alice")
             let accounts = AccountAdministration(server.gateway)
-            let invitation = try await accounts.invite("spare", isAdministrator: true, by: otto.id)
-            let rescue = try #require(try await accounts.rescue("alice", by: sam.id))
+            let invitation = try await accounts.invite(
+                "spare",
+                isAdministrator: true,
+                by: UserID(trusted: otto.id)
+            )
+            let rescue = try #require(
+                try await accounts.rescue("alice", by: UserID(trusted: sam.id))
+            )
             var browser = Browser(server)
             for (link, name) in [(invitation, "otto"), (rescue, "alice")] {
                 let fields = ["token": String(link.drop { $0 != "=" }.dropFirst())]

@@ -1,6 +1,8 @@
 import Gateway
 import Identity
 import MatrixModel
+import Primitives
+import TestLiterals
 import Testing
 import Threads
 
@@ -27,7 +29,7 @@ struct Phone: Sendable {
 
     /// What it shows so many half-minutes from now. Each works once.
     func code(in steps: Int = 0) -> String {
-        let now = AuthenticatorCode.step(at: wallMilliseconds())
+        let now = AuthenticatorCode.step(at: WallTime.now)
         return AuthenticatorCode.code(secret, step: UInt64(Int(now) + steps))
     }
 }
@@ -62,14 +64,20 @@ struct SecondFactorTests {
             (59, "287082"), (1_111_111_109, "081804"), (1_234_567_890, "005924"),
             (20_000_000_000, "353130"),
         ] {
-            let time = UInt64(second) * 1_000
+            let time = WallTime(milliseconds: UInt64(second) * 1_000)
             let step = AuthenticatorCode.step(at: time)
             #expect(AuthenticatorCode.code(secret, step: step) == code)
             #expect(AuthenticatorCode.step(of: code, secret, now: time) == step)
-            #expect(AuthenticatorCode.step(of: code, secret, now: time + 30_000) == step)
-            #expect(AuthenticatorCode.step(of: code, secret, now: time + 90_000) == nil)
+            #expect(
+                AuthenticatorCode.step(of: code, secret, now: time.adding(milliseconds: 30_000))
+                    == step
+            )
+            #expect(
+                AuthenticatorCode.step(of: code, secret, now: time.adding(milliseconds: 90_000))
+                    == nil
+            )
         }
-        #expect(AuthenticatorCode.step(of: "", secret, now: 0) == nil)
+        #expect(AuthenticatorCode.step(of: "", secret, now: .zero) == nil)
     }
 
     @Test("Who has one is asked for it on the login page, and each code lets in once")

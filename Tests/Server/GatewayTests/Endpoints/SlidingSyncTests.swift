@@ -72,8 +72,13 @@ struct SlidingSyncTests {
             #expect(changed(first) == [])
             let position = try #require(first["pos"]?.string)
             // As after a restore from a backup.
-            let device = try await bob.device
-            guard case .position(var old) = SlidingPosition.read(position, by: bob.id, device)
+            let device = DeviceID(trusted: try await bob.device)
+            guard
+                case .position(var old) = SlidingPosition.read(
+                    position,
+                    by: UserID(trusted: bob.id),
+                    device
+                )
             else {
                 Issue.record("it is good")
                 return

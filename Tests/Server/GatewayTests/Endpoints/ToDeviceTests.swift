@@ -34,7 +34,8 @@ struct ToDeviceTests {
     private func waiting(for user: TestUser) async throws -> UInt64 {
         let node = user.server.node
         let rows = node.view().reader(node.map.partition(of: user.id))
-        return try rows.deviceTally(user.id, try await user.device).waiting
+        let device = DeviceID(trusted: try await user.device)
+        return try rows.deviceTally(UserID(trusted: user.id), device).waiting
     }
 
     @Test("A message stays until its device comes back with the token behind it")

@@ -234,14 +234,16 @@ struct AccountRecoveryTests: ProviderVisiting {
         account.works[.pusher] = {
             // A later login with the same device ID must not reactivate the pusher.
             let device = AddDevice(
-                userID: user.id,
-                deviceID: intruderDevice,
+                userID: UserID(trusted: user.id),
+                deviceID: DeviceID(trusted: intruderDevice),
                 tokenMAC: randomBytes(32),
                 displayName: nil
             )
             let partition = server.node.map.partition(of: user.id)
             _ = try await server.gateway.perform(.addDevice(device), in: partition)
-            return try await !server.gateway.reading.latest([user.id]).pushers(of: user.id).isEmpty
+            return try await !server.gateway.reading.latest([device.userID]).pushers(
+                of: device.userID
+            ).isEmpty
         }
         let issued = try await server.ask(
             "POST",
@@ -324,7 +326,7 @@ struct AccountRecoveryTests: ProviderVisiting {
         let server = account.user.server
         _ = try await RoleAdministration(server.gateway, by: nil).give(.administrator, to: "alice")
         let invitation = try await AccountAdministration(server.gateway)
-            .invite("accomplice", isAdministrator: false, by: account.user.id)
+            .invite("accomplice", isAdministrator: false, by: UserID(trusted: account.user.id))
         account.works[.invitationLink] = {
             var browser = Browser(server)
             let link = String(invitation.drop { $0 != "=" }.dropFirst())
@@ -346,7 +348,7 @@ struct AccountRecoveryTests: ProviderVisiting {
         ]
         let granted = try await server.ask("POST", pages + "token", form(fields)).expect(200)
         var router = Router<HTTPRoute>()
-        DeskCommands(server.gateway) { _, user, _, _ in user }.add(to: &router)
+        DeskCommands(server.gateway) { _, user, _, _ in user.raw }.add(to: &router)
         let http = try HTTPServer(
             listeners: [HTTPListener(host: "127.0.0.1", port: 0)],
             router: router,

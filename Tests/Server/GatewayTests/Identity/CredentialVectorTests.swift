@@ -2,6 +2,7 @@ import Encryption
 import Identity
 import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
 /// Known-answer tests for long-lived credentials. A failure means that users would be locked out.

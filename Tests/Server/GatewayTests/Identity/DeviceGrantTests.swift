@@ -1,5 +1,8 @@
 import Encryption
 import Identity
+import MatrixModel
+import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Codes and tokens of the command line")
@@ -7,7 +10,7 @@ struct DeviceGrantTests {
     private static let key = SecretKey([UInt8](repeating: 7, count: 32))
     private let grant = DeviceGrant(key: key, incarnation: 1)
     private let restored = DeviceGrant(key: key, incarnation: 2)
-    private let now: UInt64 = 1_700_000_000_000
+    private let now: WallTime = 1_700_000_000_000
 
     @Test("A typed code of more than 128 bytes is discarded")
     func typedLength() {
@@ -23,12 +26,12 @@ struct DeviceGrantTests {
         #expect(
             DeviceGrant.plain(Base32.grouped(user).lowercased().replacing("o", with: "0")) == user
         )
-        #expect(grant.isAlive(user, now: now + 600_000))
-        #expect(!grant.isAlive(user, now: now + 660_000))
+        #expect(grant.isAlive(user, now: now.adding(milliseconds: 600_000)))
+        #expect(!grant.isAlive(user, now: now.adding(milliseconds: 660_000)))
         #expect(!grant.isAlive("A" + user.dropFirst(), now: now))
         #expect(grant.wasAskedFor(user, from: "here") && !grant.wasAskedFor(user, from: "there"))
-        #expect(grant.userCode(of: device, now: now + 600_000) == user)
-        #expect(grant.userCode(of: device, now: now + 600_001) == nil)
+        #expect(grant.userCode(of: device, now: now.adding(milliseconds: 600_000)) == user)
+        #expect(grant.userCode(of: device, now: now.adding(milliseconds: 600_001)) == nil)
         #expect(restored.userCode(of: device, now: now) == nil)
         #expect(grant.answer(to: user, by: "@a:t") != grant.answer(to: user, by: "@b:t"))
         #expect(grant.holder(of: "wbd_" + device, now: now) == nil)
@@ -39,11 +42,11 @@ struct DeviceGrantTests {
         let holder = DeviceGrant.Holder(userID: "@a:t", passwordVersion: 2, tenure: 3)
         let token = grant.token(
             for: holder,
-            until: now + DeviceGrant.loginLifetime,
+            until: now.adding(milliseconds: DeviceGrant.loginLifetime),
             nonce: randomBytes(12)
         )
-        #expect(grant.holder(of: token, now: now + 28_800_000) == holder)
-        #expect(grant.holder(of: token, now: now + 28_800_001) == nil)
+        #expect(grant.holder(of: token, now: now.adding(milliseconds: 28_800_000)) == holder)
+        #expect(grant.holder(of: token, now: now.adding(milliseconds: 28_800_001)) == nil)
         #expect(restored.holder(of: token, now: now) == nil)
     }
 }

@@ -1,6 +1,8 @@
 import Encryption
 import Identity
 import MatrixModel
+import Primitives
+import TestLiterals
 import Testing
 
 private let key = SecretKey([UInt8](repeating: 7, count: 32))
@@ -203,9 +205,9 @@ struct AuthorizationCodeTests {
             now: 1_000
         )
         let text = code.sealed(by: notes, nonce: nonce)
-        let end = 1_000 + AuthorizationCode.lifetime
+        let end = WallTime(milliseconds: 1_000 + AuthorizationCode.lifetime)
         #expect(AuthorizationCode.open(text, by: notes, now: end) == code)
-        #expect(AuthorizationCode.open(text, by: notes, now: end + 1) == nil)
+        #expect(AuthorizationCode.open(text, by: notes, now: end.adding(milliseconds: 1)) == nil)
         let others = SealedNotes(key: key, for: .loginForm)
         #expect(AuthorizationCode.open(text, by: others, now: 0) == nil)
         #expect(AuthorizationCode.open(String(text.dropLast(3)), by: notes, now: 0) == nil)
@@ -235,9 +237,11 @@ struct AuthorizationCodeTests {
             var login = PageLogin(in: mine, language: "zh", for: purpose)
             login.person = person
             let text = login.sealed(by: notes, now: 0, nonce: nonce)
-            let end = PageLogin.lifetime
+            let end = WallTime(milliseconds: PageLogin.lifetime)
             #expect(PageLogin.open(text, in: mine, by: notes, now: end) == login)
-            #expect(PageLogin.open(text, in: mine, by: notes, now: end + 1) == nil)
+            #expect(
+                PageLogin.open(text, in: mine, by: notes, now: end.adding(milliseconds: 1)) == nil
+            )
             #expect(PageLogin.open(text, in: Digest(of: [2]), by: notes, now: 0) == nil)
         }
         let text = person.sealed(in: mine, until: 5, by: notes, nonce: nonce)

@@ -1,12 +1,14 @@
 import Encryption
 import Identity
 import MatrixModel
+import Primitives
+import TestLiterals
 import Testing
 
 private let passkeys = Passkeys(key: SecretKey([UInt8](repeating: 7, count: 32)))
 private let browser = Digest([UInt8](repeating: 3, count: 32)[...])
 private let alice = PasskeyHolder("@alice:t", generation: 5, in: browser)
-private let now: UInt64 = 1_000_000
+private let now: WallTime = 1_000_000
 
 private func nonce(_ byte: UInt8) -> [UInt8] { [UInt8](repeating: byte, count: 12) }
 private func base64(_ text: String) -> String { Base64.encode(Array(text.utf8), urlSafe: true) }
@@ -78,7 +80,7 @@ struct PasskeyTests {
         }
         let proof = try prove(vector.signature)
         #expect(proof.id == made.id && proof.signCount == vector.signCount)
-        #expect(proof.questionEndsAt == now + 300_000)
+        #expect(proof.questionEndsAt == now.adding(milliseconds: 300_000))
         // Another letter in its middle.
         var forged = Array(vector.signature)
         forged[30] = forged[30] == "A" ? "B" : "A"
@@ -159,11 +161,11 @@ struct PasskeyTests {
         let known = try add(passkey)
         let made = passkey.made(for: wishToAdd())
         let answer = try passkey.answer(to: wishToProve(by: [known]))
-        func count(_ holder: PasskeyHolder, at time: UInt64, by all: Passkeys = passkeys) throws {
+        func count(_ holder: PasskeyHolder, at time: WallTime, by all: Passkeys = passkeys) throws {
             _ = try all.added(made, by: holder, at: site, now: time)
             _ = try all.proved(answer, by: holder, at: site, known: [known], now: time)
         }
-        func refuse(_ holder: PasskeyHolder, at time: UInt64, by all: Passkeys = passkeys) {
+        func refuse(_ holder: PasskeyHolder, at time: WallTime, by all: Passkeys = passkeys) {
             #expect(throws: PasskeyRefusal.stale) {
                 try all.added(made, by: holder, at: site, now: time)
             }
@@ -171,8 +173,8 @@ struct PasskeyTests {
                 try all.proved(answer, by: holder, at: site, known: [known], now: time)
             }
         }
-        try count(alice, at: now + 300_000)
-        refuse(alice, at: now + 300_001)
+        try count(alice, at: now.adding(milliseconds: 300_000))
+        refuse(alice, at: now.adding(milliseconds: 300_001))
         refuse(PasskeyHolder("@mallory:t", generation: 5, in: browser), at: now)
         refuse(PasskeyHolder("@alice:t", generation: 6, in: browser), at: now)
         refuse(PasskeyHolder("@alice:t", generation: 5, in: .zero), at: now)

@@ -1,6 +1,7 @@
 import Encryption
 import Identity
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Tokens that are renewed")

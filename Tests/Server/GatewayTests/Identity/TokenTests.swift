@@ -1,6 +1,8 @@
 import Encryption
 import Identity
+import MatrixModel
 import Primitives
+import TestLiterals
 import Testing
 
 @Suite("Tokens")
@@ -34,10 +36,10 @@ struct TokenTests {
         let other = InteractiveSessions(key: SecretKey([UInt8](repeating: 2, count: 32)))
         let request = InteractiveRequest(by: "@a:b", "POST /a")
         let text = sessions.begin(request, remembering: [7], now: 9, nonce: randomBytes(12))
-        let end = 9 + InteractiveSessions.lifetime
+        let end = WallTime(milliseconds: 9 + InteractiveSessions.lifetime)
         #expect(sessions.find(text, request, now: 9) == .holds(remembered: [7]))
         #expect(sessions.find(text, request, now: end) == .holds(remembered: [7]))
-        #expect(sessions.find(text, request, now: end + 1) == .isUnknown)
+        #expect(sessions.find(text, request, now: end.adding(milliseconds: 1)) == .isUnknown)
         #expect(
             sessions.find(text, InteractiveRequest(by: "@c:d", "POST /a"), now: 9) == .isOfAnother
         )
@@ -47,7 +49,7 @@ struct TokenTests {
         }
     }
 
-    private func session(_ user: String, _ device: String) -> Session {
+    private func session(_ user: UserID, _ device: DeviceID) -> Session {
         Session(
             userID: user,
             deviceID: device,

@@ -39,7 +39,7 @@ struct DeskCommandTests {
             let (began, goOn) = (AsyncStream.makeStream(of: Void.self), Semaphore())
             var router = Router<HTTPRoute>()
             DeskCommands(server.gateway) { request, user, _, progress in
-                guard request.elementsEqual("slow".utf8) else { return user }
+                guard request.elementsEqual("slow".utf8) else { return user.raw }
                 progress("half")
                 began.continuation.yield()
                 goOn.wait()

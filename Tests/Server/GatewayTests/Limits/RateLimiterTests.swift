@@ -1,7 +1,10 @@
 import Gateway
 import Partitions
+import Primitives
 import Synchronization
 import Testing
+
+private let principal: ByteString = "a"
 
 @Suite("Rate limits")
 struct RateLimiterTests {
@@ -14,25 +17,27 @@ struct RateLimiterTests {
     @Test("A bucket gives its burst, then says how long to wait, and fills again")
     func bucket() {
         let limiter = limiter(2, 3)
-        for _ in 0..<3 { #expect(limiter.take(.message, "a", now: 1_000) == nil) }
-        #expect(limiter.take(.message, "a", now: 1_000) == 500)
-        #expect(limiter.take(.message, "b", now: 1_000) == nil)
-        #expect(limiter.take(.message, "a", now: 1_250) == 250)
-        #expect(limiter.take(.message, "a", now: 1_500) == nil)
-        #expect(limiter.take(.message, "a", now: 1_000_000) == nil)
+        for _ in 0..<3 {
+            #expect(limiter.take(.message, principal, now: .init(milliseconds: 1_000)) == nil)
+        }
+        #expect(limiter.take(.message, principal, now: .init(milliseconds: 1_000)) == 500)
+        #expect(limiter.take(.message, ByteString("b"), now: .init(milliseconds: 1_000)) == nil)
+        #expect(limiter.take(.message, principal, now: .init(milliseconds: 1_250)) == 250)
+        #expect(limiter.take(.message, principal, now: .init(milliseconds: 1_500)) == nil)
+        #expect(limiter.take(.message, principal, now: .init(milliseconds: 1_000_000)) == nil)
     }
 
     @Test("What is given back can be taken again, and never more than the burst")
     func givingBack() {
         let limiter = limiter(0.001, 2)
-        limiter.giveBack(.message, "a")
-        for _ in 0..<2 { #expect(limiter.take(.message, "a", now: 0) == nil) }
-        #expect(limiter.take(.message, "a", now: 0) != nil)
-        limiter.giveBack(.message, "a")
-        #expect(limiter.take(.message, "a", now: 0) == nil)
-        for _ in 0..<5 { limiter.giveBack(.message, "a") }
-        for _ in 0..<2 { #expect(limiter.take(.message, "a", now: 0) == nil) }
-        #expect(limiter.take(.message, "a", now: 0) != nil)
+        limiter.giveBack(.message, principal)
+        for _ in 0..<2 { #expect(limiter.take(.message, principal, now: .zero) == nil) }
+        #expect(limiter.take(.message, principal, now: .zero) != nil)
+        limiter.giveBack(.message, principal)
+        #expect(limiter.take(.message, principal, now: .zero) == nil)
+        for _ in 0..<5 { limiter.giveBack(.message, principal) }
+        for _ in 0..<2 { #expect(limiter.take(.message, principal, now: .zero) == nil) }
+        #expect(limiter.take(.message, principal, now: .zero) != nil)
     }
 
     /// Two nodes that tell each other what they let pass.
@@ -48,13 +53,13 @@ struct RateLimiterTests {
         }
 
         func take(_ kind: RateKind, at node: Int) -> Bool {
-            let isGranted = limiters.withLock { $0[node] }.take(kind, "a", now: 0) == nil
+            let isGranted = limiters.withLock { $0[node] }.take(kind, principal, now: .zero) == nil
             pass(from: node)
             return isGranted
         }
 
         func giveBack(_ kind: RateKind, at node: Int) {
-            limiters.withLock { $0[node] }.giveBack(kind, "a")
+            limiters.withLock { $0[node] }.giveBack(kind, principal)
             pass(from: node)
         }
 
@@ -63,7 +68,7 @@ struct RateLimiterTests {
                 defer { told = [] }
                 return told
             }
-            for letter in letters { limiters.withLock { $0[1 - node] }.hear(letter, now: 0) }
+            for letter in letters { limiters.withLock { $0[1 - node] }.hear(letter, now: .zero) }
         }
     }
 
@@ -74,7 +79,9 @@ struct RateLimiterTests {
         let told = Mutex<[UInt64]>([])
         let limiter = RateLimiter(rates) { spent in told.withLock { $0.append(spent.cost) } }
         var granted = 0
-        while limiter.take(.bytesPerDay, "a", cost: 300_000, now: 0) == nil { granted += 1 }
+        while limiter.take(.bytesPerDay, principal, cost: 300_000, now: .zero) == nil {
+            granted += 1
+        }
         #expect(granted == 13)
         #expect(told.withLock { $0 } == [1_200_000, 1_200_000, 1_200_000])
     }
@@ -101,16 +108,16 @@ struct RateLimiterTests {
     @Test("A clock that goes back gives nothing away and breaks nothing")
     func clock() {
         let limiter = limiter(1, 1)
-        #expect(limiter.take(.message, "a", now: 10_000) == nil)
-        #expect(limiter.take(.message, "a", now: 0) == 1_000)
-        #expect(limiter.take(.message, "a", now: 11_000) == nil)
+        #expect(limiter.take(.message, principal, now: .init(milliseconds: 10_000)) == nil)
+        #expect(limiter.take(.message, principal, now: .zero) == 1_000)
+        #expect(limiter.take(.message, principal, now: .init(milliseconds: 11_000)) == nil)
     }
 
     @Test("A cost above the burst is granted by a full bucket and paid back")
     func cost() {
         let limiter = limiter(1, 10)
-        #expect(limiter.take(.message, "a", cost: 30, now: 0) == nil)
-        #expect(limiter.take(.message, "a", now: 0) == 21_000)
+        #expect(limiter.take(.message, principal, cost: 30, now: .zero) == nil)
+        #expect(limiter.take(.message, principal, now: .zero) == 21_000)
     }
 
     @Test("Nothing comes of a burst of zero, and no wait is too long to tell")
@@ -118,13 +125,16 @@ struct RateLimiterTests {
         let none = limiter(0, 0)
         for now: UInt64 in [0, 1_000, 1_000_000_000] {
             for cost in [0.5, 1, 100] {
-                #expect(none.take(.message, "a", cost: cost, now: now) ?? 0 > 0)
+                #expect(
+                    none.take(.message, principal, cost: cost, now: .init(milliseconds: now)) ?? 0
+                        > 0
+                )
             }
         }
         for rate in [0, 1e-300, 1e-9] {
             let slow = limiter(rate, 1)
-            #expect(slow.take(.message, "a", cost: 1e12, now: 0) == nil)
-            #expect(slow.take(.message, "a", now: 1) ?? 0 > 86_400_000)
+            #expect(slow.take(.message, principal, cost: 1e12, now: .zero) == nil)
+            #expect(slow.take(.message, principal, now: .init(milliseconds: 1)) ?? 0 > 86_400_000)
         }
     }
 
@@ -132,8 +142,14 @@ struct RateLimiterTests {
     func lifted() {
         let limiter = limiter(1_000, 1, buckets: 10)
         for round in 0..<1_000 {
-            #expect(limiter.take(.join, "a", now: 0) == nil)
-            #expect(limiter.take(.message, "user \(round)", now: UInt64(round)) == nil)
+            #expect(limiter.take(.join, principal, now: .zero) == nil)
+            #expect(
+                limiter.take(
+                    .message,
+                    ByteString("user \(round)"),
+                    now: .init(milliseconds: UInt64(round))
+                ) == nil
+            )
         }
     }
 

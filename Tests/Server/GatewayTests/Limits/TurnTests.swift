@@ -1,4 +1,5 @@
 import Gateway
+import MatrixModel
 import Synchronization
 import Testing
 import Threads
@@ -15,7 +16,7 @@ struct TurnTests {
         let desk = Desk()
         let turns = TurnTaking(on: { job in desk.waiting.withLock { $0.append(job) } })
         for person in Array(repeating: "greedy", count: 20) + ["other"] {
-            Task(executorPreference: PersonExecutor(for: person, turns)) {
+            Task(executorPreference: PersonExecutor(for: UserID(trusted: person), turns)) {
                 desk.done.withLock { $0.append(person) }
             }
         }

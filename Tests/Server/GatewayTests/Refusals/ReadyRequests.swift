@@ -1,6 +1,7 @@
 import Gateway
 import HTTPService
 import MatrixModel
+import Primitives
 import Providers
 import Testing
 import Threads
@@ -147,7 +148,7 @@ enum ReadyRequests {
                 of: subject,
                 by: provider.issuer,
                 named: subject,
-                now: Int64(wallMilliseconds() / 1_000)
+                now: Int64(WallTime.now.milliseconds / 1_000)
             )
             return ReadyRequest(
                 places: ["provider": provider.id],

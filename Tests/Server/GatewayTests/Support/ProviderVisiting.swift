@@ -1,4 +1,5 @@
 import MatrixModel
+import Primitives
 import Testing
 import Threads
 
@@ -6,7 +7,7 @@ import Threads
 protocol ProviderVisiting {}
 
 extension ProviderVisiting {
-    var now: Int64 { Int64(wallMilliseconds() / 1_000) }
+    var now: Int64 { Int64(WallTime.now.milliseconds / 1_000) }
 
     /// Goes to the provider by the page's link, logs in there, and comes back to the page after.
     func visit(

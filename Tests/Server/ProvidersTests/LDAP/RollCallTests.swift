@@ -1,3 +1,6 @@
+import MatrixModel
+import Primitives
+import TestLiterals
 import Testing
 
 import Providers

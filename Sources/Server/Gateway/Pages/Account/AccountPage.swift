@@ -3,6 +3,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// What clients may send somebody to their account for
@@ -128,9 +129,8 @@ extension Call {
             page.headers += forgetPerson()
             return page
         case .removeDevice:
-            let device = fields["device"] ?? ""
+            guard let device = DeviceID(fields["device"] ?? "") else { throw PageProblem.stale }
             let removal = RemoveDevices(userID: person.userID, deviceIDs: [device])
-            guard DeviceID(device) != nil else { throw PageProblem.stale }
             try await perform(.removeDevices(removal), confirmedBy: person)
             return try await done(words.deviceGone)
         case .leaveEverywhere:
@@ -175,7 +175,7 @@ extension Call {
         case .allowReset:
             let approval = person.approval(
                 of: Approval.crossSigningReset.name,
-                until: time + 10 * 60 * 1_000
+                until: time.adding(milliseconds: 10 * 60 * 1_000)
             )
             try await self.change(person, [.approve(approval)])
             return try await done(words.resetAllowed)
@@ -199,7 +199,7 @@ extension Call {
             }
             return try await goOn(person, in: language, ProviderWords.of(language).unlinked)
         case .close:
-            guard fields["sure"] == person.userID else {
+            guard UserID(fields["sure"] ?? "") == person.userID else {
                 throw MatrixError.invalidParam(words.typeName)
             }
             let end = DeactivateAccount(userID: person.userID, erase: fields["erase"] != nil)
@@ -280,7 +280,7 @@ extension Call {
             mac: gateway.oauth.written.mac(text),
             name: name,
             createdAt: now,
-            expiresAt: days == 0 ? 0 : now + days * day
+            expiresAt: days == 0 ? .zero : now.adding(milliseconds: days * day)
         )
         try await change(owner.person, [.addAppPassword(password)])
         return AccountPages.appPassword(text, name, language)

@@ -3,6 +3,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 import Threads
 
@@ -32,7 +33,7 @@ struct AccountPages: Sendable {
             language: language,
             content: """
                 <h1>\(words.account)</h1>
-                <p>\(LoginWords.of(language).youAre.filled(with: owner.person.userID))</p>
+                <p>\(LoginWords.of(language).youAre.filled(with: owner.person.userID.raw))</p>
                 \(told)
                 \(reset)
                 \(deviceSection)
@@ -69,15 +70,15 @@ struct AccountPages: Sendable {
     private var deviceSection: HTML {
         let rows = devices.map { device, seen in
             let field: HTML =
-                "<input type=\"hidden\" name=\"device\" value=\"\(device.id)\">"
+                "<input type=\"hidden\" name=\"device\" value=\"\(device.id.raw)\">"
             return """
-                <li><div><strong>\(device.name ?? device.id)</strong><br>
-                <span class="small">\(device.id)\(seen.map { " · \($0.address) · \(Self.moment($0.time))" } ?? "")</span></div>
+                <li><div><strong>\(device.name ?? device.id.raw)</strong><br>
+                <span class="small">\(device.id.raw)\(seen.map { " · \($0.address) · \(Self.moment($0.time))" } ?? "")</span></div>
                 \(form(.removeDevice, words.logOut, isQuiet: true, field))</li>
                 """ as HTML
         }
         return """
-            <h2 id="devices">\(words.devices)</h2>
+            <h2 id="devices">\(words.devicesHeading)</h2>
             <ul>\(HTML(joining: rows))</ul>
             <p class="small">\(words.leaveEverywhereEffect)</p>
             \(form(.leaveEverywhere, words.leaveEverywhere, isQuiet: true))
@@ -113,7 +114,7 @@ struct AccountPages: Sendable {
         let rows = owner.factors.appPasswords.map { password in
             let name = Base64.encode(password.mac, urlSafe: true)
             let end: HTML =
-                password.expiresAt == 0
+                password.expiresAt == .zero
                 ? "" : "<br>\(words.until.filled(with: Self.moment(password.expiresAt)))"
             return """
                 <li><div><strong>\(password.name)</strong><br>
@@ -143,7 +144,7 @@ struct AccountPages: Sendable {
     private var passwordSection: HTML {
         // Password managers store it under this name.
         let field: HTML = """
-            <input name="user" value="\(owner.person.userID)" autocomplete="username" hidden>
+            <input name="user" value="\(owner.person.userID.raw)" autocomplete="username" hidden>
             <label for="new">\(LoginWords.of(language).newPassword)</label>
             <input id="new" name="new" type="password" autocomplete="new-password" required>
             <label><input type="checkbox" name="keep_devices" value="yes"> \(words.keepDevices)</label>
@@ -177,8 +178,8 @@ struct AccountPages: Sendable {
     }
 
     /// As everybody reads it, wherever they are.
-    static func moment(_ milliseconds: UInt64) -> String {
-        let text = utc(milliseconds: milliseconds)
+    static func moment(_ time: WallTime) -> String {
+        let text = utc(time)
         return "\(text.prefix(10)) \(text.dropFirst(11).prefix(5)) UTC"
     }
 
@@ -198,7 +199,7 @@ struct AccountPages: Sendable {
 
     static func authenticator(
         _ form: LoginForm,
-        _ userID: String,
+        _ userID: UserID,
         isWrong: Bool
     ) -> HTTPResponse {
         let words = FactorWords.of(form.language)

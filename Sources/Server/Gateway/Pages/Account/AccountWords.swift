@@ -3,7 +3,7 @@ struct AccountWords: Sendable {
     let account: String
     let leave: String
     let left: String
-    let devices: String
+    let devicesHeading: String
     let logOut: String
     let deviceGone: String
     let leaveEverywhere: String
@@ -59,7 +59,7 @@ struct AccountWords: Sendable {
         account: "My account",
         leave: "Sign out of this page",
         left: "You have signed out",
-        devices: "Devices",
+        devicesHeading: "Devices",
         logOut: "Sign out",
         deviceGone: "The device has been signed out.",
         leaveEverywhere: "Sign out of all devices",
@@ -118,7 +118,7 @@ struct AccountWords: Sendable {
         account: "Mein Konto",
         leave: "Von dieser Seite abmelden",
         left: "Sie wurden abgemeldet",
-        devices: "Geräte",
+        devicesHeading: "Geräte",
         logOut: "Abmelden",
         deviceGone: "Das Gerät wurde abgemeldet.",
         leaveEverywhere: "Von allen Geräten abmelden",
@@ -180,7 +180,7 @@ struct AccountWords: Sendable {
         account: "我的账户",
         leave: "在此页面退出登录",
         left: "您已退出登录",
-        devices: "设备",
+        devicesHeading: "设备",
         logOut: "退出登录",
         deviceGone: "该设备已退出登录。",
         leaveEverywhere: "在所有设备上退出登录",

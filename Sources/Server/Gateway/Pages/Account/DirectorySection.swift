@@ -2,6 +2,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Providers
 import Reading
 
@@ -43,7 +44,7 @@ extension Call {
         guard factors?.identities.contains(where: \.isOfDirectory) == false else {
             throw PageProblem.stale
         }
-        try gateway.limit(.loginPerAddress, request.remoteAddress.network.description)
+        try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
         let password = fields["password"] ?? ""
         try settings.checkPasswordSize(password)
         guard let found = try await directoryPerson(named: fields["user"] ?? "", password) else {

@@ -15,16 +15,16 @@ struct PersonalLink: Sendable, Hashable {
     }
 
     let kind: Kind
-    let userID: String
+    let userID: UserID
     let isAdministrator: Bool
     /// Of who is rescued.
     let passwordVersion: UInt64
     /// Who made it from their desk: it works as long as they could make it again.
-    let maker: String?
+    let maker: UserID?
     /// The maker's `Factors.revocationCount`. Recovering the maker's account revokes the link.
     var makerRevocations: UInt64 = 0
 
-    func sealed(by notes: SealedNotes, until end: UInt64, nonce: [UInt8]) -> String {
+    func sealed(by notes: SealedNotes, until end: WallTime, nonce: [UInt8]) -> String {
         var writer = ByteWriter(reserving: 128)
         writer.u8(kind.rawValue)
         writer.string(userID)
@@ -38,11 +38,11 @@ struct PersonalLink: Sendable, Hashable {
     }
 
     /// Nil for what is none of ours, and for what is over.
-    static func open(_ text: String, by notes: SealedNotes, now: UInt64) -> Self? {
+    static func open(_ text: String, by notes: SealedNotes, now: WallTime) -> Self? {
         guard let note = notes.open(text.utf8, now: now) else { return nil }
         var reader = ByteReader(note.content)
         guard let number = try? reader.u8(), let kind = Kind(rawValue: number),
-            let userID = try? reader.string(), let isAdministrator = try? reader.bool(),
+            let userID: UserID = try? reader.string(), let isAdministrator = try? reader.bool(),
             let version = try? reader.varint()
         else { return nil }
         return Self(
@@ -192,10 +192,10 @@ extension Call {
             language: language,
             content: """
                 <h1>\(title)</h1>
-                <p>\(words.yourName.filled(with: link.userID))</p>
+                <p>\(words.yourName.filled(with: link.userID.raw))</p>
                 <form method="post" action="link">
                 \(note)
-                <input name="user" value="\(link.userID)" autocomplete="username" hidden>
+                <input name="user" value="\(link.userID.raw)" autocomplete="username" hidden>
                 <label for="password">\(LoginWords.of(language).newPassword)</label>
                 <input id="password" name="password" type="password" autocomplete="new-password" required autofocus>
                 <input type="hidden" name="token" value="\(text)">

@@ -38,7 +38,7 @@ extension Call {
             let query = place == .crossSigningReset ? "?action=\(AccountAction.reset.rawValue)" : ""
             response = Page.redirect(to: "account" + query)
         case .confirmation(let confirmation):
-            let until = time + InteractiveSessions.lifetime
+            let until = time.adding(milliseconds: InteractiveSessions.lifetime)
             try await change(
                 person,
                 [.approve(person.approval(of: confirmation.name, until: until))]

@@ -50,7 +50,7 @@ struct LoginForm: Sendable {
         )
     }
 
-    func question(to userID: String) -> HTTPResponse {
+    func question(to userID: UserID?) -> HTTPResponse {
         let what: HTML =
             switch login.purpose {
             case .client(let name, let request): wish(of: name, at: request.redirect)
@@ -64,7 +64,7 @@ struct LoginForm: Sendable {
             status: 200,
             """
             <h1>\(isConfirmation ? words.confirmQuestion : words.question)</h1>
-            <p>\(words.youAre.filled(with: userID))</p>
+            <p>\(words.youAre.filled(with: userID?.raw ?? ""))</p>
             \(what)
             <form method="post" action="login">
             \(carried)

@@ -3,6 +3,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Providers
 import Reading
 
@@ -108,7 +109,7 @@ extension Call {
                     try await prove(&login, by: fields)
                 }
             case .secondFactor(let account, let factors):
-                try await countingFailure(of: account.userID) {
+                try await countingFailure(of: account.userID.raw) {
                     try await proveMore(&login, account, factors, by: fields)
                 }
             case .setUp(let account):
@@ -163,7 +164,7 @@ extension Call {
                 if case .desk(let code) = login.purpose {
                     deskQuestion(code, on: form)
                 } else {
-                    form.question(to: login.person?.userID ?? "")
+                    form.question(to: login.person?.userID)
                 }
             }
         return page.saying(whenToRetry: problem)
@@ -186,7 +187,7 @@ extension Call {
 
     private func prove(_ login: inout PageLogin, by fields: OAuthFields) async throws {
         // As for `POST /login`, also for who leaves something out.
-        try gateway.limit(.loginPerAddress, request.remoteAddress.network.description)
+        try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
         let account = try await account(
             named: fields["user"] ?? "",
             password: fields["password"] ?? ""

@@ -1,6 +1,7 @@
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Reading
 
 /// What somebody who logs in is asked, in this order.
@@ -40,14 +41,16 @@ extension Call {
     private func isRecent(_ person: ProvenPerson, for purpose: PageLogin.Purpose) -> Bool {
         if case .desk = purpose { return isFresh(person) }
         // Forms carry it as well as the cookie, and each of them gets the next one.
-        guard person.provenAt + BrowserSession.personLifetime > time else { return false }
+        guard person.provenAt.adding(milliseconds: BrowserSession.personLifetime) > time else {
+            return false
+        }
         guard case .confirmation(let confirmation) = purpose else { return true }
         return person.userID == confirmation.userID && isFresh(person)
     }
 
     /// Whether somebody may do what is dangerous without being asked again.
     func isFresh(_ person: ProvenPerson) -> Bool {
-        person.provenAt + BrowserSession.freshness > time
+        person.provenAt.adding(milliseconds: BrowserSession.freshness) > time
     }
 }
 

@@ -49,7 +49,7 @@ extension Call {
         by fields: OAuthFields,
         _ form: String
     ) async throws -> ProvenPerson {
-        try gateway.limit(.loginPerAddress, request.remoteAddress.network.description)
+        try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
         switch settings.registration {
         case .closed: throw MatrixError.forbidden("Registration is disabled on this server")
         case .open: break
@@ -61,7 +61,7 @@ extension Call {
         let user = try newUser(fields["user"] ?? "")
         let password = fields["password"] ?? ""
         try settings.checkNewPassword(password)
-        let network = request.remoteAddress.network.description
+        let network = ByteString(request.remoteAddress.network.description)
         try gateway.limit(.registration, network)
         let create = CreateAccount(
             userID: user,

@@ -141,7 +141,7 @@ extension LoginForm {
         )
     }
 
-    func setUp(of userID: String, passkey: PasskeyForm?, problem: MatrixError?) -> HTTPResponse {
+    func setUp(of userID: UserID, passkey: PasskeyForm?, problem: MatrixError?) -> HTTPResponse {
         let (words, wrong) = (FactorWords.of(language), wrong(problem))
         return page(
             words.setUp,

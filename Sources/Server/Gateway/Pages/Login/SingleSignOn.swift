@@ -62,10 +62,10 @@ extension Endpoint {
                 let request = call.gateway.interactive.request(
                     of: session,
                     now: call.time
-                ), !request.userID.isEmpty
+                ), let userID = request.userID
             else { throw PageProblem.linkIsOver }
             let confirmation = PageLogin.Confirmation(
-                userID: request.userID,
+                userID: userID,
                 name: Array(session.utf8),
                 action: request.action
             )

@@ -2,6 +2,7 @@ import Homeserver
 import Identity
 import Keyspace
 import MatrixModel
+import Primitives
 import Providers
 import Reading
 
@@ -55,7 +56,7 @@ extension Gateway {
     ///   - change: records it in the account itself.
     func link(
         _ identity: ForeignIdentity,
-        to user: String,
+        to user: UserID,
         byUser: Bool,
         by change: (FactorChange) async throws -> Void
     ) async throws {
@@ -69,7 +70,7 @@ extension Gateway {
 
     func unlink(
         _ identity: ForeignIdentity,
-        from user: String,
+        from user: UserID,
         by change: (FactorChange) async throws -> Void
     ) async throws {
         // Or one person would collect accounts that have their role.
@@ -82,14 +83,14 @@ extension Gateway {
         if try await owner(of: identity) == user { try await note(identity, opens: nil) }
     }
 
-    private func owner(of identity: ForeignIdentity) async throws -> String? {
+    private func owner(of identity: ForeignIdentity) async throws -> UserID? {
         let name = oauth.foreigners.name(of: identity.subject, at: identity.provider)
-        return try await reading.latest([name]).foreignAccount(name)
+        return try await reading.latest([ByteString(name)]).foreignAccount(name)
     }
 
-    private func note(_ identity: ForeignIdentity, opens user: String?) async throws {
+    private func note(_ identity: ForeignIdentity, opens user: UserID?) async throws {
         let name = oauth.foreigners.name(of: identity.subject, at: identity.provider)
-        let basis = try await reading.latest([name]).foreignAccount(name)
+        let basis = try await reading.latest([ByteString(name)]).foreignAccount(name)
         if let basis, let user { try await noteMove(from: basis, to: user) }
         _ = try await perform(
             .setForeignAccount(SetForeignAccount(name, userID: user, basis: basis)),
@@ -98,8 +99,8 @@ extension Gateway {
     }
 
     /// Of a name that is an address, what stands before the `@`. Nil where nobody can be called so.
-    private func userID(wishedBy person: ForeignPerson) -> String? {
+    private func userID(wishedBy person: ForeignPerson) -> UserID? {
         let wish = (person.name ?? "").prefix { $0 != "@" }.lowercased()
-        return UserID(new: wish, on: ServerName(trusted: settings.serverName))?.raw
+        return UserID(new: wish, on: ServerName(trusted: settings.serverName))
     }
 }

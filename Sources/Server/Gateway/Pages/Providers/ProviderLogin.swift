@@ -3,6 +3,7 @@ import HTTPService
 import Homeserver
 import Identity
 import MatrixModel
+import Primitives
 import Providers
 import Reading
 
@@ -146,7 +147,7 @@ extension Call {
         to login: PageLogin
     ) async throws -> HTTPResponse {
         // Each costs two calls.
-        try gateway.limit(.loginPerAddress, request.remoteAddress.network.description)
+        try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
         let provider = client.provider
         let person: ForeignPerson
         do throws(OpenIDFailure) {
@@ -171,7 +172,8 @@ extension Call {
                 userID: account.userID,
                 passwordVersion: account.passwordVersion,
                 // Else nobody knows how long ago they showed it there: they are asked before what is dangerous.
-                provenAt: trip.login.isAnew ? time : time - 2 * BrowserSession.freshness,
+                provenAt: trip.login.isAnew
+                    ? time : time.subtracting(milliseconds: 2 * BrowserSession.freshness),
                 hasSecondFactor: person.hasSecondFactor
             )
             return goOn(with: login, at: client)

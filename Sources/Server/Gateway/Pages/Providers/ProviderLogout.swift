@@ -23,7 +23,7 @@ extension Endpoint {
                 throw OAuthRefusal(.invalidRequest, "Unknown OIDC provider")
             }
             // All people of a provider come from one address: only what is no word of a logout counts.
-            let address = call.request.remoteAddress.network.description
+            let address = ByteString(call.request.remoteAddress.network.description)
             try call.gateway.limit(.unknownToken, address)
             let logout: OpenIDLogout
             do throws(OpenIDFailure) { logout = try await client.logout(token) } catch {

@@ -11,16 +11,20 @@ struct ProviderTrip: Sendable {
     /// They are logged in, and want to log in like this as well.
     let links: Bool
 
-    func sealed(by notes: SealedNotes, now: UInt64, nonce: [UInt8]) -> String {
+    func sealed(by notes: SealedNotes, now: WallTime, nonce: [UInt8]) -> String {
         var writer = ByteWriter(reserving: 128)
         writer.raw(Digest(of: Array(page.utf8)).bytes)
         writer.bool(links)
         login.encode(into: &writer)
-        return notes.seal(writer.bytes, until: now + PageLogin.lifetime, nonce: nonce) + "." + page
+        return notes.seal(
+            writer.bytes,
+            until: now.adding(milliseconds: PageLogin.lifetime),
+            nonce: nonce
+        ) + "." + page
     }
 
     /// Nil for what these servers did not write, and for what is over.
-    static func open(_ text: String, by notes: SealedNotes, now: UInt64) -> Self? {
+    static func open(_ text: String, by notes: SealedNotes, now: WallTime) -> Self? {
         let parts = text.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count == 2, let note = notes.open(parts[0].utf8, now: now) else { return nil }
         var reader = ByteReader(note.content)

@@ -1,0 +1,30 @@
+package import Primitives
+
+// These overloads produce and accept the same bytes as the `String` versions.
+
+extension KeyBuilder {
+    @inlinable package consuming func text(_ value: some ByteStringRepresentable) -> KeyBuilder {
+        text(value.raw)
+    }
+
+    @inlinable package consuming func last(_ value: some ByteStringRepresentable) -> KeyBuilder {
+        last(value.raw)
+    }
+}
+
+extension KeyParser {
+    @inlinable package mutating func text<Text: ByteStringRepresentable>(as _: Text.Type) -> Text? {
+        text().map { Text(trusted: $0) }
+    }
+
+    @inlinable package mutating func last<Text: ByteStringRepresentable>(as _: Text.Type) -> Text? {
+        last().map { Text(trusted: $0) }
+    }
+}
+
+extension PartitionMap {
+    /// Returns the data partition that stores the user, room or other object with this identifier.
+    @inlinable package func partition(of id: some ByteStringRepresentable) -> PartitionID {
+        partition(of: id.raw)
+    }
+}

@@ -1,0 +1,54 @@
+import Foundation
+import Testing
+
+/// Keeps identifiers out of `String` and instants out of `UInt64`.
+///
+/// `String` compares by Unicode canonical equivalence, whereas storage and partitioning compare
+/// bytes. A bare integer does not say whether it is a wall-clock or a monotonic time, or in which
+/// unit. The rules match declarations by name, so they catch the common forms only.
+@Suite("Typed identifiers and times")
+struct TypedValueTests {
+    private static let identifier =
+        #"\b(\w*(?i:user|room|event|device|transaction)IDs?|users?|rooms?|devices?|senders?"#
+        + #"|stateKeys?): (inout )?\[?String\b(?!\.)"#
+    private static let collection = #"\[String: |Set<String>"#
+    private static let instant = #"\b(now|deadline|\w+[a-z]At|wallMilliseconds): UInt64"#
+
+    /// The modules that handle identifiers and keys from clients.
+    private static let modules = [
+        "Core/Homeserver", "Core/Sync", "Cluster/MultiRaft", "Cluster/Partitions", "Server/Reading",
+        "Server/Gateway", "Server/Identity", "Server/Pushing",
+    ]
+
+    /// Returns whether a line breaks a rule. Comments and constant tables are exempt.
+    private static func violates(_ line: Substring, _ rule: NSRegularExpression) -> Bool {
+        guard !line.drop(while: \.isWhitespace).hasPrefix("//"), !line.contains("static let") else {
+            return false
+        }
+        let text = String(line)
+        return rule.firstMatch(in: text, range: NSRange(text.startIndex..., in: text)) != nil
+    }
+
+    @Test(
+        "No declaration uses a raw type for an identifier, a client's key or an instant",
+        arguments: [
+            (identifier, "func kick(_ userID: String)", "UserID, RoomID, EventID or DeviceID"),
+            (collection, "var seen: Set<String> = []", "an identifier type or ByteString"),
+            (instant, "var expiresAt: UInt64", "WallTime or MonotonicTime"),
+        ]
+    )
+    func declarations(pattern: String, badExample: String, remedy: String) throws {
+        let rule = try NSRegularExpression(pattern: pattern)
+        #expect(Self.violates(badExample[...], rule))
+        for module in Self.modules {
+            let files = SourceTree.swiftFiles(under: module)
+            #expect(!files.isEmpty, "\(module) does not exist")
+            for file in files {
+                for line in try SourceTree.read(file).split(separator: "\n")
+                where Self.violates(line, rule) {
+                    Issue.record("\(file): use \(remedy) in `\(line)`")
+                }
+            }
+        }
+    }
+}
