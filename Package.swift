@@ -123,6 +123,14 @@ let package = Package(
         pure("AuditLog", in: "Core", ["Primitives", "MatrixModel", "Encryption"]),
         pure("Sync", in: "Core", ["Primitives", "MatrixModel", "MatrixRules"]),
 
+        // MARK: System
+        .target(name: "CSemaphore", path: "Sources/System/CSemaphore"),
+        effectful("Platform", in: "System", ["Primitives", "CSemaphore"]),
+        effectful("Configuration", in: "System", ["Primitives", yams]),
+        effectful("AdminProtocol", in: "System", ["Primitives"]),
+        .target(name: "CBuildInfo", path: "Sources/System/CBuildInfo"),
+        effectful("Observability", in: "System", ["CBuildInfo", logging]),
+
         // MARK: Store
         pure("KeyValue", in: "Store", ["Primitives"]),
         pure("Keyspace", in: "Store", ["Primitives"]),
@@ -144,12 +152,10 @@ let package = Package(
         effectful(
             "KeyFiles",
             in: "Store",
-            ["Encryption", "KeyValue", "MessageLog", "CCipher", "Threads"]
+            ["Primitives", "Encryption", "KeyValue", "MessageLog", "CCipher", "Platform"]
         ),
 
         // MARK: Cluster
-        .target(name: "CSemaphore", path: "Sources/Cluster/CSemaphore"),
-        effectful("Threads", in: "Cluster", ["Primitives", "CSemaphore"]),
         pure(
             "Partitions",
             in: "Cluster",
@@ -158,12 +164,17 @@ let package = Package(
                 "Encryption", "MessageLog", "Projections",
             ]
         ),
+        pure(
+            "ChangeFeeds",
+            in: "Cluster",
+            ["Primitives", "MatrixModel", "Homeserver", "Keyspace", "Partitions"]
+        ),
         effectful(
             "MultiRaft",
             in: "Cluster",
             [
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "MessageLog", "Projections", "Partitions", "Threads",
+                "Encryption", "MessageLog", "Projections", "Partitions", "Platform", "ChangeFeeds",
             ]
         ),
         .target(
@@ -178,18 +189,11 @@ let package = Package(
         ),
 
         // MARK: Server
-        effectful("Configuration", in: "Server", [yams]),
-        effectful("AdminProtocol", in: "Server", ["Primitives"]),
         effectful(
             "AuditTrail",
             in: "Server",
-            [
-                "Primitives", "MatrixModel", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol",
-                "Threads",
-            ]
+            ["Primitives", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol", "Platform"]
         ),
-        .target(name: "CBuildInfo", path: "Sources/Server/CBuildInfo"),
-        effectful("Observability", in: "Server", ["CBuildInfo", logging]),
         .target(
             name: "CZlib",
             path: "Sources/Server/CZlib",
@@ -201,7 +205,7 @@ let package = Package(
             linkerSettings: [.linkedLibrary("qrencode")]
         ),
         effectful("HTTPService", in: "Server", ["Primitives", "CZlib", logging] + nio),
-        effectful("Egress", in: "Server", ["Threads", "Primitives"] + outgoing),
+        effectful("Egress", in: "Server", ["Platform", "Primitives"] + outgoing),
         .target(
             name: "CFido",
             path: "Sources/Server/CFido",
@@ -210,12 +214,12 @@ let package = Package(
         effectful(
             "Identity",
             in: "Server",
-            ["Primitives", "MatrixModel", "Encryption", "Threads", "CFido"]
+            ["Primitives", "MatrixModel", "Encryption", "Platform", "CFido"]
         ),
         effectful(
             "Providers",
             in: "Server",
-            ["Primitives", "MatrixModel", "Encryption", "Egress", "Threads", "CLDAP"]
+            ["Primitives", "MatrixModel", "Encryption", "Egress", "Platform", "CLDAP"]
         ),
         .target(
             name: "CLDAP",
@@ -227,7 +231,7 @@ let package = Package(
             in: "Server",
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Projections", "MultiRaft", "Sync", "Threads",
+                "Encryption", "Projections", "MultiRaft", "Sync", "Platform", "ChangeFeeds",
             ]
         ),
         .target(
@@ -239,52 +243,110 @@ let package = Package(
             "Media",
             in: "Server",
             [
-                "Primitives", "Encryption", "Blobs", "Partitions", "Threads", "CSandbox",
+                "Primitives", "Encryption", "Blobs", "Partitions", "Platform", "CSandbox",
                 "MatrixModel",
             ]
         ),
         effectful(
-            "Gateway",
+            "GatewayCore",
             in: "Server",
             [
-                "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Partitions", "MultiRaft", "Sync", "HTTPService",
-                "Identity", "Reading", "Threads", "Blobs", "Media", "Egress", "CQRCode",
-                "Providers", "AuditLog",
+                "AuditLog", "Blobs", "ChangeFeeds", "Encryption", "HTTPService", "Homeserver",
+                "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
+                "MultiRaft", "Partitions", "Platform", "Primitives", "Providers", "Reading",
+            ]
+        ),
+        effectful(
+            "Accounts",
+            in: "Server",
+            [
+                "AuditLog", "Encryption", "GatewayCore", "HTTPService", "Homeserver", "Identity",
+                "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives", "Providers",
+                "Reading",
+            ]
+        ),
+        effectful(
+            "ClientAPI",
+            in: "Server",
+            [
+                "Accounts", "Blobs", "ChangeFeeds", "Egress", "Encryption", "GatewayCore",
+                "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MatrixRules",
+                "Media", "MultiRaft", "Platform", "Primitives", "Reading", "Sync",
+            ]
+        ),
+        effectful(
+            "WebUI",
+            in: "Server",
+            [
+                "Accounts", "AuditLog", "CQRCode", "Encryption", "GatewayCore", "HTTPService",
+                "Homeserver", "Identity", "Keyspace", "MatrixModel", "Platform", "Primitives",
+                "Providers", "Reading",
             ]
         ),
         effectful(
             "Pushing",
             in: "Server",
             [
-                "Primitives", "MatrixModel", "Homeserver", "Keyspace", "MultiRaft", "Reading",
-                "Egress", "Threads",
+                "Primitives", "MatrixModel", "Homeserver", "Keyspace", "Reading",
+                "Egress", "Platform", "ChangeFeeds",
             ]
         ),
         effectful(
             "LogFiles",
             in: "Server",
-            ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft", "Threads"]
+            ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft", "Platform"]
         ),
         effectful(
             "Backups",
             in: "Server",
             [
-                "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Threads",
-                "Blobs", "Homeserver", "AuditLog", crypto,
+                "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Platform",
+                "Blobs", "Homeserver", "AuditLog", "Egress", crypto,
+            ]
+        ),
+        effectful(
+            "NodeRuntime",
+            in: "Server",
+            [
+                "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Backups",
+                "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
+                "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
+                "MatrixModel", "Media", "MessageLog", "MultiRaft", "Observability", "Partitions",
+                "PeerLinks", "Platform", "Projections", "Providers", "Reading", "RocksKeyValue",
+                logging,
+            ]
+        ),
+        effectful(
+            "BackupService",
+            in: "Server",
+            [
+                "Primitives", "AdminProtocol", "AuditLog", "Backups", "Blobs", "Configuration",
+                "Encryption", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "MatrixModel",
+                "MessageLog", "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform",
+                "Projections", "Reading", "RocksKeyValue", logging,
+            ]
+        ),
+        effectful(
+            "AdminAPI",
+            in: "Server",
+            [
+                "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail",
+                "BackupService", "Backups", "Configuration", "Encryption", "GatewayCore",
+                "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
+                "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
+                "Observability", "Partitions", "PeerLinks", "Platform", "Projections", "Providers",
+                "Reading", "RocksKeyValue",
             ]
         ),
         .executableTarget(
             name: "warblerd",
             dependencies: [
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
-                "KeyFiles", "MessageLog", "Projections", "RocksKeyValue", "Partitions",
-                "MultiRaft", "PeerLinks", "LogFiles", "Backups", "Configuration", "AdminProtocol",
-                "AuditLog", "AuditTrail",
-                "Observability", "HTTPService", "Identity", "Reading", "Gateway", "Threads",
-                "Blobs", "Media", "Egress", "Pushing", "Providers",
-                arguments,
-                logging,
+                "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
+                "Configuration", "AdminProtocol", "Observability", "HTTPService", "Identity",
+                "Reading", "GatewayCore", "Accounts", "ClientAPI", "WebUI", "Platform", "Blobs",
+                "Media", "Egress", "Pushing", "Providers", "AdminAPI", "BackupService",
+                "ChangeFeeds", "NodeRuntime", arguments, logging,
             ],
             path: "Sources/Server/WarblerServer",
             swiftSettings: settings
@@ -296,7 +358,7 @@ let package = Package(
             dependencies: [
                 "AuditLog", "AuditTrail",
                 "AdminProtocol", "Backups", "Configuration", "Encryption", "KeyFiles",
-                "Observability", "Primitives", "Threads", "Egress", arguments,
+                "Observability", "Primitives", "Platform", "Egress", arguments,
             ],
             path: "Sources/Tools/WarblerCLI",
             swiftSettings: settings
@@ -307,7 +369,7 @@ let package = Package(
             [
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Identity",
-                "Reading", "AuditLog",
+                "Reading", "AuditLog", "ChangeFeeds",
             ]
         ),
         .executableTarget(
@@ -336,7 +398,12 @@ let package = Package(
             path: "Tests/Support/TestLiterals",
             swiftSettings: settings
         ),
-        .target(name: "Programs", path: "Tests/Programs", swiftSettings: settings),
+        .target(
+            name: "Programs",
+            dependencies: ["Platform"],
+            path: "Tests/Programs",
+            swiftSettings: settings
+        ),
         .executableTarget(
             name: "record-forger",
             dependencies: [
@@ -366,6 +433,7 @@ let package = Package(
             swiftSettings: settings
         ),
         tests("FuzzCorpusTests", at: "Fuzz/Replay", ["FuzzTargets"]),
+        tests("PrimitivesTests", at: "Core/PrimitivesTests", ["Primitives"]),
         tests("MatrixModelTests", at: "Core/MatrixModelTests", ["MatrixModel", "Primitives"]),
         tests(
             "MatrixRulesTests",
@@ -402,7 +470,7 @@ let package = Package(
             "MediaTests",
             at: "Server/MediaTests",
             [
-                "Media", "Blobs", "Encryption", "Partitions", "Primitives", "Threads",
+                "Media", "Blobs", "Encryption", "Partitions", "Primitives", "Platform",
                 "MatrixModel", "TestLiterals",
             ]
         ),
@@ -417,32 +485,36 @@ let package = Package(
             at: "Store/MessageLogTests",
             ["MessageLog", "KeyValue", "Encryption", "Primitives"]
         ),
-        tests("EgressTests", at: "Server/EgressTests", ["Egress", "HTTPService", logging]),
+        tests(
+            "EgressTests",
+            at: "Server/EgressTests",
+            ["Egress", "HTTPService", "Primitives", logging]
+        ),
         tests(
             "ProvidersTests",
             at: "Server/ProvidersTests",
             [
                 "Providers", "Primitives", "MatrixModel", "Encryption", "Egress", "HTTPService",
-                "Threads", "TestLiterals", logging,
+                "Platform", "TestLiterals", logging,
             ]
         ),
         tests(
             "HTTPServiceTests",
             at: "Server/HTTPServiceTests",
-            ["HTTPService", "Programs", logging] + nio
+            ["HTTPService", "Programs", "Primitives", logging] + nio
         ),
         tests(
             "ConfigurationTests",
-            at: "Server/ConfigurationTests",
-            ["Configuration", "Keyspace"]
+            at: "System/ConfigurationTests",
+            ["Configuration", "Keyspace", "Primitives"]
         ),
         tests(
             "AuditTrailTests",
             at: "Server/AuditTrailTests",
             ["AuditTrail", "AuditLog", "AdminProtocol", "Encryption", "KeyFiles", "Primitives"]
         ),
-        tests("AdminProtocolTests", at: "Server/AdminProtocolTests", ["AdminProtocol"]),
-        tests("ObservabilityTests", at: "Server/ObservabilityTests", ["Observability", logging]),
+        tests("AdminProtocolTests", at: "System/AdminProtocolTests", ["AdminProtocol"]),
+        tests("ObservabilityTests", at: "System/ObservabilityTests", ["Observability", logging]),
         tests(
             "LogFilesTests",
             at: "Server/LogFilesTests",
@@ -473,7 +545,7 @@ let package = Package(
             [
                 "Primitives", "Raft", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace",
                 "KeyValue", "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft",
-                "RocksKeyValue", "Threads", "TestLiterals",
+                "RocksKeyValue", "Platform", "TestLiterals",
             ]
         ),
         tests(
@@ -499,20 +571,20 @@ let package = Package(
             ]
         ),
         tests(
-            "ChangeFeedTests",
-            at: "Cluster/ChangeFeedTests",
+            "ChangeFeedsTests",
+            at: "Cluster/ChangeFeedsTests",
             [
-                "Primitives", "Homeserver", "Keyspace", "Projections", "MultiRaft", "MatrixModel",
-                "TestLiterals",
+                "Primitives", "Homeserver", "Keyspace", "Projections", "ChangeFeeds", "MatrixModel",
+                "Partitions", "TestLiterals",
             ]
         ),
-        tests("ThreadsTests", at: "Cluster/ThreadsTests", ["Threads"]),
+        tests("PlatformTests", at: "System/PlatformTests", ["Primitives", "Platform"]),
         tests(
             "PeerLinksTests",
             at: "Cluster/PeerLinksTests",
             [
                 "Primitives", "Raft", "Homeserver", "Keyspace", "KeyValue", "Encryption",
-                "MessageLog", "Projections", "RocksKeyValue", "Partitions", "MultiRaft", "Threads",
+                "MessageLog", "Projections", "RocksKeyValue", "Partitions", "MultiRaft", "Platform",
                 "PeerLinks", "MatrixModel", "TestLiterals",
             ] + sockets
         ),
@@ -522,6 +594,7 @@ let package = Package(
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "Projections", "MultiRaft", "Sync", "Reading", "TestLiterals",
+                "ChangeFeeds",
             ]
         ),
         tests(
@@ -530,8 +603,9 @@ let package = Package(
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Sync",
-                "HTTPService", "Identity", "Reading", "Gateway", "Threads", "Blobs", "Media",
-                "Egress", "Pushing", "Providers", "TestLiterals", logging,
+                "HTTPService", "Identity", "Reading", "GatewayCore", "Accounts", "ClientAPI",
+                "WebUI", "Platform", "Blobs", "Media", "Egress", "Pushing", "Providers",
+                "TestLiterals", "AdminAPI", "ChangeFeeds", logging,
             ] + nio
         ),
     ],

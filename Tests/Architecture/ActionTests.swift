@@ -5,7 +5,7 @@ import Testing
 struct ActionTests {
     @Test("Every command that `warbler` sends or a node answers names its action")
     func commands() throws {
-        let rules = "Server/WarblerServer/Access/CommandRule.swift"
+        let rules = "Server/AdminAPI/CommandRule.swift"
         let named = try SourceTree.words(#""([a-z.-]+)": \.init\("#, in: [rules])
         let sent = try SourceTree.words(
             #"\bcall\w*\(\s*"([a-z.-]+)""#,
@@ -14,8 +14,8 @@ struct ActionTests {
         let answered = try SourceTree.words(
             #"case "([a-z.-]+)":"#,
             in: [
-                "Server/WarblerServer/AdminCommands.swift",
-                "Server/WarblerServer/Cluster/ClusterView.swift",
+                "Server/AdminAPI/AdminCommands.swift",
+                "Server/NodeRuntime/Cluster/ClusterView.swift",
             ]
         )
         #expect(sent.count > 40 && answered.count > 40)

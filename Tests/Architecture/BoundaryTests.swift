@@ -139,7 +139,7 @@ struct BoundaryRulesTests {
 
     @Test("Effectful modules may wait")
     func effectfulMayWait() {
-        let gateway = ModuleTable.Module("Server/Gateway", .effectful)
+        let gateway = ModuleTable.Module("Server/GatewayCore", .effectful)
         #expect(BoundaryRules.purityViolations("await f(); print(1)", in: gateway).isEmpty)
     }
 

@@ -28,12 +28,13 @@ enum ModuleTable {
         }
 
         var name: String { String(path.split(separator: "/").last!) }
+        var group: String { String(path.prefix { $0 != "/" }) }
     }
 
     /// What effectful code may take from the system.
     static let world = ["Glibc", "Musl", "Darwin", "Dispatch", "Synchronization"]
 
-    static let modules: [Module] = core + store + cluster + server + tools
+    static let modules: [Module] = core + system + store + cluster + server + tools
 
     private static let core = [
         Module("Core/Primitives", .pure),
@@ -52,6 +53,15 @@ enum ModuleTable {
         Module("Core/Sync", .pure, ["Primitives", "MatrixModel", "MatrixRules"]),
     ]
 
+    private static let system = [
+        Module("System/CSemaphore", .foreign),
+        Module("System/Platform", .effectful, ["Primitives", "CSemaphore"]),
+        Module("System/Configuration", .effectful, ["Primitives", "Yams"]),
+        Module("System/AdminProtocol", .effectful, ["Primitives"]),
+        Module("System/CBuildInfo", .foreign),
+        Module("System/Observability", .effectful, ["CBuildInfo", "Logging"]),
+    ]
+
     private static let store = [
         // The twin in memory has a lock.
         Module("Store/KeyValue", .pure, ["Primitives"], system: ["Synchronization"]),
@@ -66,13 +76,11 @@ enum ModuleTable {
         Module(
             "Store/KeyFiles",
             .effectful,
-            ["Encryption", "KeyValue", "MessageLog", "CCipher", "Threads"]
+            ["Primitives", "Encryption", "KeyValue", "MessageLog", "CCipher", "Platform"]
         ),
     ]
 
     private static let cluster = [
-        Module("Cluster/CSemaphore", .foreign),
-        Module("Cluster/Threads", .effectful, ["Primitives", "CSemaphore"]),
         Module(
             "Cluster/Partitions",
             .pure,
@@ -82,11 +90,17 @@ enum ModuleTable {
             ]
         ),
         Module(
+            "Cluster/ChangeFeeds",
+            .pure,
+            ["Primitives", "MatrixModel", "Homeserver", "Keyspace", "Partitions"],
+            system: ["Synchronization"]
+        ),
+        Module(
             "Cluster/MultiRaft",
             .effectful,
             [
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "MessageLog", "Projections", "Partitions", "Threads",
+                "Encryption", "MessageLog", "Projections", "Partitions", "Platform", "ChangeFeeds",
             ]
         ),
         Module("Cluster/CLZ4", .foreign),
@@ -101,18 +115,11 @@ enum ModuleTable {
     ]
 
     private static let server = [
-        Module("Server/Configuration", .effectful, ["Yams"]),
-        Module("Server/AdminProtocol", .effectful, ["Primitives"]),
         Module(
             "Server/AuditTrail",
             .effectful,
-            [
-                "Primitives", "MatrixModel", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol",
-                "Threads",
-            ]
+            ["Primitives", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol", "Platform"]
         ),
-        Module("Server/CBuildInfo", .foreign),
-        Module("Server/Observability", .effectful, ["CBuildInfo", "Logging"]),
         Module("Server/CZlib", .foreign),
         Module("Server/CQRCode", .foreign),
         Module(
@@ -127,18 +134,18 @@ enum ModuleTable {
         Module(
             "Server/Egress",
             .effectful,
-            ["Threads", "Primitives", "NIOCore", "NIOPosix", "NIOSSL", "NIOHTTP1"]
+            ["Platform", "Primitives", "NIOCore", "NIOPosix", "NIOSSL", "NIOHTTP1"]
         ),
         Module("Server/CFido", .foreign),
         Module(
             "Server/Identity",
             .effectful,
-            ["Primitives", "MatrixModel", "Encryption", "Threads", "CFido"]
+            ["Primitives", "MatrixModel", "Encryption", "Platform", "CFido"]
         ),
         Module(
             "Server/Providers",
             .effectful,
-            ["Primitives", "MatrixModel", "Encryption", "Egress", "Threads", "CLDAP"]
+            ["Primitives", "MatrixModel", "Encryption", "Egress", "Platform", "CLDAP"]
         ),
         Module("Server/CLDAP", .foreign),
         // What a user may see is decided here: another node will ask for it without HTTP.
@@ -147,7 +154,7 @@ enum ModuleTable {
             .effectful,
             [
                 "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Projections", "MultiRaft", "Sync", "Threads",
+                "Encryption", "Projections", "MultiRaft", "Sync", "Platform", "ChangeFeeds",
             ]
         ),
         Module("Server/CSandbox", .foreign),
@@ -155,54 +162,113 @@ enum ModuleTable {
             "Server/Media",
             .effectful,
             [
-                "Primitives", "Encryption", "Blobs", "Partitions", "Threads", "CSandbox",
+                "Primitives", "Encryption", "Blobs", "Partitions", "Platform", "CSandbox",
                 "MatrixModel",
             ]
         ),
         Module(
-            "Server/Gateway",
+            "Server/GatewayCore",
             .effectful,
             [
-                "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "Partitions", "MultiRaft", "Sync", "HTTPService",
-                "Identity", "Reading", "Threads", "Blobs", "Media", "Egress", "CQRCode",
-                "Providers", "AuditLog",
+                "AuditLog", "Blobs", "ChangeFeeds", "Encryption", "HTTPService", "Homeserver",
+                "Identity", "KeyValue", "Keyspace", "MatrixModel", "MatrixRules", "Media",
+                "MultiRaft", "Partitions", "Platform", "Primitives", "Providers", "Reading",
+            ]
+        ),
+        Module(
+            "Server/Accounts",
+            .effectful,
+            [
+                "AuditLog", "Encryption", "GatewayCore", "HTTPService", "Homeserver", "Identity",
+                "Keyspace", "MatrixModel", "MatrixRules", "Platform", "Primitives", "Providers",
+                "Reading",
+            ]
+        ),
+        Module(
+            "Server/ClientAPI",
+            .effectful,
+            [
+                "Accounts", "Blobs", "ChangeFeeds", "Egress", "Encryption", "GatewayCore",
+                "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MatrixRules",
+                "Media", "MultiRaft", "Platform", "Primitives", "Reading", "Sync",
+            ]
+        ),
+        Module(
+            "Server/WebUI",
+            .effectful,
+            [
+                "Accounts", "AuditLog", "CQRCode", "Encryption", "GatewayCore", "HTTPService",
+                "Homeserver", "Identity", "Keyspace", "MatrixModel", "Platform", "Primitives",
+                "Providers", "Reading",
             ]
         ),
         Module(
             "Server/Pushing",
             .effectful,
             [
-                "Primitives", "MatrixModel", "Homeserver", "Keyspace", "MultiRaft", "Reading",
-                "Egress", "Threads",
+                "Primitives", "MatrixModel", "Homeserver", "Keyspace", "Reading",
+                "Egress", "Platform", "ChangeFeeds",
             ]
         ),
         Module(
             "Server/LogFiles",
             .effectful,
-            ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft", "Threads"]
+            ["Primitives", "KeyValue", "MessageLog", "RocksKeyValue", "MultiRaft", "Platform"]
         ),
         Module(
             "Server/Backups",
             .effectful,
             [
-                "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Threads",
-                "Blobs", "Homeserver", "AuditLog", "Crypto",
+                "Primitives", "Encryption", "KeyFiles", "MessageLog", "AdminProtocol", "Platform",
+                "Blobs", "Homeserver", "AuditLog", "Egress", "Crypto",
             ],
             // Crypto's functions take its `Data`.
             system: world + ["FoundationEssentials"]
+        ),
+        Module(
+            "Server/NodeRuntime",
+            .effectful,
+            [
+                "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail", "Backups",
+                "Blobs", "ChangeFeeds", "Configuration", "Egress", "Encryption", "GatewayCore",
+                "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
+                "MatrixModel", "Media", "MessageLog", "MultiRaft", "Observability", "Partitions",
+                "PeerLinks", "Platform", "Projections", "Providers", "Reading", "RocksKeyValue",
+                "Logging",
+            ]
+        ),
+        Module(
+            "Server/BackupService",
+            .effectful,
+            [
+                "Primitives", "AdminProtocol", "AuditLog", "Backups", "Blobs", "Configuration",
+                "Encryption", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "MatrixModel",
+                "MessageLog", "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform",
+                "Projections", "Reading", "RocksKeyValue", "Logging",
+            ]
+        ),
+        Module(
+            "Server/AdminAPI",
+            .effectful,
+            [
+                "Primitives", "Accounts", "AdminProtocol", "AuditLog", "AuditTrail",
+                "BackupService", "Backups", "Configuration", "Encryption", "GatewayCore",
+                "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
+                "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
+                "Observability", "Partitions", "PeerLinks", "Platform", "Projections", "Providers",
+                "Reading", "RocksKeyValue",
+            ]
         ),
         Module(
             "Server/WarblerServer",
             .effectful,
             [
                 "Primitives", "MatrixModel", "Homeserver", "Keyspace", "KeyValue", "Encryption",
-                "KeyFiles", "MessageLog", "Projections", "RocksKeyValue", "Partitions",
-                "MultiRaft", "PeerLinks", "LogFiles", "Backups", "Configuration", "AdminProtocol",
-                "AuditLog", "AuditTrail",
-                "Observability", "HTTPService", "Identity", "Reading", "Gateway", "Threads",
-                "Blobs", "Media", "Egress", "Pushing", "Providers", "ArgumentParser",
-                "Logging",
+                "KeyFiles", "Projections", "RocksKeyValue", "Partitions", "MultiRaft",
+                "Configuration", "AdminProtocol", "Observability", "HTTPService", "Identity",
+                "Reading", "GatewayCore", "Accounts", "ClientAPI", "WebUI", "Platform", "Blobs",
+                "Media", "Egress", "Pushing", "Providers", "AdminAPI", "BackupService",
+                "ChangeFeeds", "NodeRuntime", "ArgumentParser", "Logging",
             ]
         ),
     ]
@@ -214,7 +280,7 @@ enum ModuleTable {
             [
                 "AuditLog", "AuditTrail",
                 "AdminProtocol", "Backups", "Configuration", "Encryption", "KeyFiles",
-                "Observability", "Primitives", "Threads", "Egress", "ArgumentParser",
+                "Observability", "Primitives", "Platform", "Egress", "ArgumentParser",
             ]
         ),
         // Effectful modules run in it, and it must not do what they do: a seed decides everything.
@@ -224,7 +290,7 @@ enum ModuleTable {
             [
                 "Primitives", "Raft", "MatrixModel", "Homeserver", "Keyspace", "KeyValue",
                 "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Identity",
-                "Reading", "AuditLog",
+                "Reading", "AuditLog", "ChangeFeeds",
             ],
             system: ["Synchronization"]
         ),

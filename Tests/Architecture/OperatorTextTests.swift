@@ -7,7 +7,7 @@ struct OperatorTextTests {
     @Test("Every error code in the sources can be explained, and no other is")
     func errorCodes() throws {
         let pattern = try NSRegularExpression(pattern: "\"(E-[A-Z]+(?:-[A-Z0-9]+)*)\"")
-        let catalogue = "Server/Observability/ErrorCatalogue"
+        let catalogue = "System/Observability/ErrorCatalogue"
         var used: [String: String] = [:]
         var listed: Set<String> = []
         for module in ModuleTable.modules {
@@ -33,7 +33,7 @@ struct OperatorTextTests {
 
     @Test("Every metric that has a name is fed")
     func metricsAreFed() throws {
-        let namesFile = "Server/Observability/MetricNames.swift"
+        let namesFile = "System/Observability/MetricNames.swift"
         let named = try SourceTree.words(#"static let (\w+) = MetricName"#, in: [namesFile])
         #expect(named.count > 10)
         let files = ModuleTable.modules.flatMap { SourceTree.swiftFiles(under: $0.path) }

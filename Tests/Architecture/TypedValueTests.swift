@@ -16,8 +16,10 @@ struct TypedValueTests {
 
     /// The modules that handle identifiers and keys from clients.
     private static let modules = [
-        "Core/Homeserver", "Core/Sync", "Cluster/MultiRaft", "Cluster/Partitions", "Server/Reading",
-        "Server/Gateway", "Server/Identity", "Server/Pushing",
+        "Core/Homeserver", "Core/Sync", "Cluster/ChangeFeeds", "Cluster/MultiRaft",
+        "Cluster/Partitions", "Server/Reading",
+        "Server/GatewayCore", "Server/Accounts", "Server/ClientAPI", "Server/WebUI",
+        "Server/Identity", "Server/Pushing",
     ]
 
     /// Returns whether a line breaks a rule. Comments and constant tables are exempt.

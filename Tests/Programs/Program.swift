@@ -1,4 +1,5 @@
 import Glibc
+import Platform
 
 /// Another program that a test runs, and what it prints.
 ///
@@ -9,15 +10,10 @@ package struct Program {
         let reason: String
     }
 
-    package let id: Int32
+    package var id: Int32 { process.id }
+    private let process: Subprocess
     /// This side of the program's input and output.
     private let socket: Int32
-
-    /// Of glibc 2.34; Swift's module does not show it.
-    private static let addCloseFrom = unsafeBitCast(
-        dlsym(nil, "posix_spawn_file_actions_addclosefrom_np"),
-        to: (@convention(c) (UnsafeMutableRawPointer, Int32) -> Int32).self
-    )
 
     /// - Parameter words: The program, looked up in `PATH`, and its arguments.
     package init(_ words: [String], readsErrors: Bool = false) throws {
@@ -27,24 +23,18 @@ package struct Program {
             throw NotStarted(reason: String(cString: strerror(errno)))
         }
         defer { close(ends[1]) }
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0)
-        for file in [STDIN_FILENO, STDOUT_FILENO] + (readsErrors ? [STDERR_FILENO] : []) {
-            posix_spawn_file_actions_adddup2(&actions, ends[1], file)
-        }
-        // A socket of another test would stay open for as long as the program runs.
-        _ = Self.addCloseFrom(&actions, STDERR_FILENO + 1)
-        let arguments = words.map { strdup($0) } + [nil]
-        defer { for word in arguments { free(word) } }
-        var id: pid_t = 0
-        let code = posix_spawnp(&id, words[0], &actions, nil, arguments, environ)
-        guard code == 0 else {
+        let stream = Subprocess.Stream.descriptor(ends[1])
+        do {
+            process = try Subprocess(
+                words,
+                input: stream,
+                output: stream,
+                error: readsErrors ? stream : .null
+            )
+        } catch {
             close(ends[0])
-            throw NotStarted(reason: "\(words[0]): \(String(cString: strerror(code)))")
+            throw error
         }
-        self.id = id
         socket = ends[0]
     }
 
@@ -64,8 +54,6 @@ package struct Program {
         var output: [UInt8] = []
         while case let more = read(), !more.isEmpty { output += more }
         close(socket)
-        var status: Int32 = -1
-        while waitpid(id, &status, 0) < 0, errno == EINTR {}
-        return (output, status == 0)
+        return (output, process.wait() == .exited(0))
     }
 }

@@ -1,5 +1,6 @@
 package import Encryption
 import MatrixModel
+import Primitives
 
 /// What a tree was at one size (<https://c2sp.org/tlog-checkpoint>). It travels as a signed note
 /// (<https://c2sp.org/signed-note>).

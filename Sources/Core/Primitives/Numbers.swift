@@ -97,6 +97,5 @@ package struct ClusterID: Hashable, Sendable, CustomStringConvertible {
 }
 
 private func hex(_ value: UInt64) -> String {
-    let text = String(value, radix: 16)
-    return String(repeating: "0", count: 16 - text.count) + text
+    withUnsafeBytes(of: value.bigEndian) { hexadecimal($0) }
 }

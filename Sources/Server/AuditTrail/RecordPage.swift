@@ -1,6 +1,6 @@
 package import AdminProtocol
 package import AuditLog
-import MatrixModel
+import Primitives
 
 /// What a node answers to who exports the record or witnesses it: its newest checkpoint, and some of what that covers.
 package struct RecordPage: Sendable {

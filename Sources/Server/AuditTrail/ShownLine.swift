@@ -1,7 +1,7 @@
 package import AdminProtocol
 package import AuditLog
 import Primitives
-import Threads
+import Platform
 
 /// A line of the record, opened as far as it can be.
 package struct ShownLine: Sendable {

@@ -1,7 +1,7 @@
 import AdminProtocol
 package import AuditLog
 package import Primitives
-import Threads
+import Platform
 
 /// Lines as messages of RFC 5424, framed by their length as RFC 5425 has it. All of a message is printable ASCII.
 package struct SyslogFormat: Sendable {

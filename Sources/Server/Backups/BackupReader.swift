@@ -5,7 +5,7 @@ import Encryption
 import MessageLog
 package import Primitives
 import Synchronization
-import Threads
+import Platform
 
 /// Reads what was shipped to a target, up to its newest manifest.
 package struct BackupReader: RestoreSource {

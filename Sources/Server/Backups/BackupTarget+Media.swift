@@ -1,6 +1,7 @@
 package import Blobs
 package import Encryption
 import KeyFiles
+import Primitives
 
 /// Uploaded files in a target, as they are on the nodes: encrypted, under the names of their contents. What opens them is
 /// in the records, under keys that are in `keys`.

@@ -1,7 +1,7 @@
 import AdminProtocol
 import Encryption
 import Primitives
-import Threads
+import Platform
 
 /// A place that backups are shipped to, and what lies there.
 ///

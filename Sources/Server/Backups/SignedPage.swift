@@ -1,4 +1,5 @@
 import Encryption
+import Primitives
 
 /// A page for people, signed by the servers: whoever has the recovery file can tell whether a word was changed.
 package enum SignedPage {

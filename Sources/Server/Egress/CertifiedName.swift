@@ -1,12 +1,13 @@
 import NIOCore
 import NIOSSL
+import Primitives
 
 extension NIOSSLClientHandler {
     /// For a server that is called by a name or by an address, and must have a certificate for just that. By itself,
     /// NIOSSL takes one for the address that a name led to: whoever forges the name's address has such a one.
     static func calling(_ host: String, with context: NIOSSLContext) throws -> NIOSSLClientHandler {
         // No greeting names an address.
-        guard EgressAddress(host) == nil else {
+        guard IPAddress(host) == nil else {
             return try NIOSSLClientHandler(context: context, serverHostname: nil)
         }
         let name = host.lowercased().split(separator: ".").joined(separator: ".")

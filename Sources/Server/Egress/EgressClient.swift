@@ -3,9 +3,9 @@ import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NIOSSL
-import Primitives
+package import Primitives
 import Synchronization
-import Threads
+import Platform
 
 /// Why nothing came of a call.
 package enum EgressFailure: Error, Hashable, Sendable {
@@ -69,14 +69,14 @@ package struct EgressRequest: Sendable {
 package final class EgressClient: Sendable {
     package struct Settings: Sendable {
         /// Whether an address that is not on the Internet may be called all the same, also without TLS.
-        package var isAllowedInside: @Sendable (EgressAddress) -> Bool = { _ in false }
+        package var isAllowedInside: @Sendable (IPAddress) -> Bool = { _ in false }
         /// For the whole call.
         package var timeoutMilliseconds = 8_000
         package var answerBytesMax = 64 << 10
         /// Certificates as PEM that are trusted in the place of the system's.
         package var authorities: [UInt8]?
         /// All addresses of a name. Blocks.
-        package var resolve: @Sendable (String) -> [EgressAddress] = { EgressClient.lookUp($0) }
+        package var resolve: @Sendable (String) -> [IPAddress] = { EgressClient.lookUp($0) }
         package init() {}
     }
 
@@ -91,7 +91,7 @@ package final class EgressClient: Sendable {
     private let known = Mutex<[ByteString: Known]>([:])
 
     private struct Known {
-        var addresses: [EgressAddress]
+        var addresses: [IPAddress]
         var until: MonotonicTime
         var wasSlow: Bool
     }
@@ -166,7 +166,7 @@ package final class EgressClient: Sendable {
     }
 
     /// As they were a minute ago at most: many phones have one gateway. Each call judges them anew.
-    private func addresses(of host: String) -> [EgressAddress] {
+    private func addresses(of host: String) -> [IPAddress] {
         let begun = MonotonicTime.now
         let kept = known.withLock { known in
             known[ByteString(host)].flatMap { $0.until > begun ? $0.addresses : nil }
@@ -186,7 +186,7 @@ package final class EgressClient: Sendable {
     }
 
     /// On the Internet only over TLS, and to no port of another service.
-    private func permits(_ address: EgressAddress, _ request: EgressRequest) -> Bool {
+    private func permits(_ address: IPAddress, _ request: EgressRequest) -> Bool {
         if request.mayBeInside || settings.isAllowedInside(address) { return true }
         let url = request.url
         return address.isPublic && url.isSecure && (url.port == 443 || url.port >= 1_024)
@@ -194,7 +194,7 @@ package final class EgressClient: Sendable {
 
     /// A name may stand for addresses where nobody listens: the first that answers is asked.
     private func connect(
-        to addresses: ArraySlice<EgressAddress>,
+        to addresses: ArraySlice<IPAddress>,
         _ request: EgressRequest,
         _ call: EgressCall,
         _ tls: NIOSSLContext?,
@@ -233,13 +233,13 @@ package final class EgressClient: Sendable {
     }
 
     /// What the system knows of a name.
-    private static func lookUp(_ host: String) -> [EgressAddress] {
+    private static func lookUp(_ host: String) -> [IPAddress] {
         var hints = addrinfo()
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         var first: UnsafeMutablePointer<addrinfo>?
         guard getaddrinfo(host, nil, &hints, &first) == 0, let first else { return [] }
         defer { freeaddrinfo(first) }
-        var found: [EgressAddress] = []
+        var found: [IPAddress] = []
         var next: UnsafeMutablePointer<addrinfo>? = first
         while let entry = next?.pointee {
             var buffer = [CChar](repeating: 0, count: Int(NI_MAXHOST))
@@ -253,7 +253,7 @@ package final class EgressClient: Sendable {
                 NI_NUMERICHOST
             )
             let text = buffer.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }
-            if named == 0, let address = EgressAddress(String(decoding: text, as: UTF8.self)) {
+            if named == 0, let address = IPAddress(String(decoding: text, as: UTF8.self)) {
                 found.append(address)
             }
             next = entry.ai_next

@@ -1,3 +1,5 @@
+package import Primitives
+
 /// Every limit of the HTTP service, with its unit in its name. A request *at* a limit is served,
 /// one byte or one field more is refused.
 package struct HTTPSettings: Sendable {
@@ -56,7 +58,7 @@ package struct HTTPSettings: Sendable {
     package var connectionWindowBytes = 1024 * 1024
 
     /// Peers whose `X-Forwarded-For` and `X-Forwarded-Proto` are believed. Nobody by default.
-    package var trustedProxies: [AddressRange] = []
+    package var trustedProxies: [IPNetwork] = []
     /// Fields of every response, also of refusals: by default what browsers need (CORS).
     package var commonHeaders: [HTTPHeader] = HTTPSettings.matrixCrossOriginHeaders
 

@@ -1,5 +1,6 @@
 import Logging
 import NIOHPACK
+import Primitives
 import Synchronization
 
 #if canImport(Glibc)

@@ -4,7 +4,7 @@ package import MessageLog
 package import MultiRaft
 import Primitives
 package import RocksKeyValue
-import Threads
+import Platform
 
 /// The `log` database of a node that does not run.
 ///

@@ -3,7 +3,7 @@ import Dispatch
 package import Encryption
 package import Partitions
 package import Primitives
-import Threads
+import Platform
 
 /// Has the files of a cluster on every node: brings new ones to the disks of the others, and fetches what is missing here
 /// (`Specs/Reference/Formats/Blob.md`). Messages may be lost: what does not move is asked for again.

@@ -1,6 +1,6 @@
 import Glibc
 import Primitives
-import Threads
+import Platform
 
 /// Runs a sandboxed program as a filter from standard input to standard output, with a deadline.
 package enum ChildProcess {
@@ -22,7 +22,7 @@ package enum ChildProcess {
         bytesMax: Int,
         feeding next: () throws -> [UInt8]
     ) throws -> [UInt8] {
-        let (input, output) = (try makePipe(), try makePipe())
+        let (input, output) = (try Subprocess.makePipe(), try Subprocess.makePipe())
         let process: Sandbox.Process
         do {
             process = try sandbox.spawn(
@@ -37,11 +37,12 @@ package enum ChildProcess {
         }
         close(input.reader)
         close(output.writer)
+        let child = Subprocess(adopting: process.id)
         var isDone = false
         defer {
             if !isDone {
-                kill(process.id, SIGKILL)
-                _ = wait(for: process.id)
+                child.send(SIGKILL)
+                child.wait()
             }
             close(process.descriptor)
         }
@@ -51,24 +52,12 @@ package enum ChildProcess {
         var exit = [pollfd(fd: process.descriptor, events: Int16(POLLIN), revents: 0)]
         try awaitEvent(&exit, until: deadline)
         isDone = true
-        let status = wait(for: process.id)
-        guard status == 0 else {
-            let signal = status & 0x7f
-            throw Failure(
-                hasGivenUp: signal == 0,
-                description: signal == 0
-                    ? "the program exited with status \(status >> 8 & 0xff)"
-                    : "the program was terminated by signal \(signal)"
-            )
+        let status = child.wait()
+        switch status {
+        case .exited(0): return bytes
+        case .exited: throw Failure(hasGivenUp: true, description: "the program \(status)")
+        case .signaled: throw Failure(description: "the program \(status)")
         }
-        return bytes
-    }
-
-    private static func makePipe() throws -> (reader: Int32, writer: Int32) {
-        var ends: [Int32] = [0, 0]
-        guard pipe(&ends) == 0 else { throw failure("pipe") }
-        for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
-        return (ends[0], ends[1])
     }
 
     /// Blocks until one of the descriptors is ready, and throws when the deadline passes.
@@ -76,16 +65,8 @@ package enum ChildProcess {
         _ descriptors: inout [pollfd],
         until deadline: MonotonicTime
     ) throws {
-        while true {
-            let remaining = deadline.milliseconds(since: .now)
-            guard remaining > 0 else { throw Failure(description: "the program timed out") }
-            let ready = poll(
-                &descriptors,
-                nfds_t(descriptors.count),
-                Int32(clamping: remaining)
-            )
-            if ready > 0 { return }
-            if ready < 0, errno != EINTR { throw failure("poll") }
+        guard try Subprocess.poll(&descriptors, until: deadline) else {
+            throw Failure(description: "the program timed out")
         }
     }
 
@@ -133,12 +114,6 @@ package enum ChildProcess {
                 throw Failure(description: "the program exceeded its output limit")
             }
         }
-    }
-
-    private static func wait(for process: pid_t) -> Int32 {
-        var status: Int32 = 0
-        while waitpid(process, &status, 0) < 0, errno == EINTR {}
-        return status
     }
 
     private static func failure(_ call: String) -> Failure {

@@ -1,7 +1,7 @@
 package import Partitions
 package import Primitives
 import Synchronization
-import Threads
+import Platform
 
 /// Asks nodes which uploaded files they have. Files come to a new node after the log: another one that goes for good
 /// before they have come may take the only copies along.

@@ -1,7 +1,7 @@
 package import Blobs
 package import Encryption
 package import Primitives
-import Threads
+import Platform
 
 /// The uploaded files of a node: written, read, and brought to the others. Who may see what, and what opens it, is
 /// decided elsewhere.

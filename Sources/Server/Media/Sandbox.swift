@@ -1,6 +1,6 @@
 import CSandbox
 import Glibc
-import Threads
+import Platform
 
 /// A Landlock and seccomp policy for programs that process untrusted input.
 ///

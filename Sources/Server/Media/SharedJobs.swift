@@ -1,7 +1,7 @@
 package import MatrixModel
 import Primitives
 import Synchronization
-import Threads
+import Platform
 
 /// Work that several people may wait for, and that is done once for all of them, on few threads. People take turns: who
 /// wants much waits for it, and nobody else does.

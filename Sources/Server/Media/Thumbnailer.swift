@@ -3,7 +3,7 @@ package import Encryption
 package import MatrixModel
 import Primitives
 import Synchronization
-import Threads
+import Platform
 
 /// Creates thumbnails with a sandboxed `ImageDecoder`, and caches them in encrypted files for the
 /// lifetime of the process.
@@ -196,6 +196,8 @@ package final class Thumbnailer: Sendable {
         } catch is Sandbox.Failure {
             // The sandbox worked at startup, so the system is probably out of processes or memory.
             return .failure(.overloaded)
+        } catch is Subprocess.Failure {
+            return .failure(.tooLarge)
         } catch let failure as ChildProcess.Failure where !failure.hasGivenUp {
             return .failure(.tooLarge)
         } catch { return .failure(.noPicture) }

@@ -1,13 +1,13 @@
+package import ChangeFeeds
 import Dispatch
 package import Egress
 package import Homeserver
 import Keyspace
 import MatrixModel
-package import MultiRaft
 package import Primitives
 package import Reading
 import Synchronization
-import Threads
+import Platform
 
 /// Tells the push gateways of users' apps what notifies them. Each account is seen to by the node that leads its
 /// partition: it hears of every event here in the order of its partition, judges it, and sends what is left of it

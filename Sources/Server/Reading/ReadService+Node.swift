@@ -1,3 +1,4 @@
+package import ChangeFeeds
 import Homeserver
 package import KeyValue
 import Keyspace

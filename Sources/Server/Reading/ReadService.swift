@@ -1,3 +1,4 @@
+package import ChangeFeeds
 package import Homeserver
 import KeyValue
 package import Keyspace

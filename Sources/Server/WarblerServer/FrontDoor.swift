@@ -1,14 +1,17 @@
 import AdminProtocol
+import ClientAPI
 import Configuration
 import Dispatch
-import Gateway
+import GatewayCore
 import HTTPService
 import Homeserver
 import Logging
+import NodeRuntime
 import Observability
 import Primitives
 import Synchronization
-import Threads
+import Platform
+import WebUI
 
 /// The node's HTTP service through its life: it listens before the log is replayed, and until the
 /// last answer has left. What the API cannot do yet, or any more, it says with 503.
@@ -37,7 +40,7 @@ final class FrontDoor: Sendable {
         let (starting, quiet) = (Self.unavailable(text), HTTPResponse.later(text))
         for method in HTTPMethod.allCases where method != .options {
             let route = HTTPRoute(
-                admit: { Gateway.renewsTokens(at: $0.path) ? quiet : starting }
+                admit: { Self.renewsTokens(at: $0.path) ? quiet : starting }
             ) { _, responder in
                 responder.respond(starting)
             }
@@ -54,7 +57,7 @@ final class FrontDoor: Sendable {
                 tls: Self.tls(configuration),
                 router: router,
                 errorBody: { $0.matrixErrorBody },
-                isQuiet: { Gateway.renewsTokens(at: $0) },
+                isQuiet: { Self.renewsTokens(at: $0) },
                 accessLog: { meter.note($0) },
                 logger: logger
             )
@@ -93,6 +96,11 @@ final class FrontDoor: Sendable {
                 ),
             ]
         )
+    }
+
+    private static func renewsTokens(at path: String) -> Bool {
+        ClientServices.endpoints.renewsTokens(at: path)
+            || WebRoutes.endpoints.renewsTokens(at: path)
     }
 
     private static func tls(_ configuration: Configuration) -> TLSSettings? {

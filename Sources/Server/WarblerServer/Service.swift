@@ -1,10 +1,15 @@
+import Accounts
+import AdminAPI
 import AdminProtocol
+import BackupService
 import Blobs
+import ChangeFeeds
+import ClientAPI
 import Configuration
 import Dispatch
 import Egress
 import Encryption
-import Gateway
+import GatewayCore
 import Glibc
 import HTTPService
 import Homeserver
@@ -14,6 +19,7 @@ import Keyspace
 import Logging
 import Media
 import MultiRaft
+import NodeRuntime
 import Observability
 import Partitions
 import Primitives
@@ -21,10 +27,8 @@ import Projections
 import Pushing
 import Reading
 import RocksKeyValue
-import Synchronization
-import Threads
-
-typealias RocksNode = Node<RocksKeyValueStore>
+import Platform
+import WebUI
 
 /// A running node: HTTP and admin socket, which answer from the first moment on, then files,
 /// partitions and gateway; stopped in the opposite order.
@@ -169,7 +173,9 @@ final class Service: Sendable {
         let (node, rings) = try startNode(files, feed, cluster, fatal)
         let disk = DiskReserve(configuration)
         let keeper = try makeKeeper(node, cluster, disk)
-        let gateway = makeGateway(node, feed, pool, keeper, fatal)
+        let gateway = makeGateway(node, feed, pool, fatal)
+        let accounts = AccountService(gateway)
+        let client = ClientServices(accounts, media: keeper.library)
         let rotation = KeyRotation(configuration, files, node, logger)
         let upkeep = Upkeep(
             node: node,
@@ -182,12 +188,12 @@ final class Service: Sendable {
             checkCertificate: { door.warnOfCertificate() },
             logger: logger
         )
-        register(node, files, gateway, disk)
+        register(node, files, gateway, client, disk)
         let pushing = startPushing(node, feed, gateway, upkeep)
         ClusterMetrics(cluster: cluster, upkeep: upkeep).register(with: metrics)
         let source = SnapshotSource(node: node, directory: files.directory, keeper: keeper)
         let drills = BackupDrills(source, files, disk, logger)
-        let directory = makeDirectoryWatch(gateway, upkeep)
+        let directory = DirectoryWatch(accounts, configuration.ldap, upkeep, logger)
         let shipper = BackupShipper(
             source,
             partitions: { upkeep.partitions },
@@ -206,15 +212,17 @@ final class Service: Sendable {
         commands.withLock {
             $0 = AdminCommands(
                 node: node,
-                gateway: gateway,
+                accountService: accounts,
                 files: files,
                 configuration: configuration,
                 rotation: rotation,
                 cluster: cluster,
+                health: health,
                 picture: NodePicture(
                     configuration: configuration,
                     node: node,
-                    gateway: gateway,
+                    reading: gateway.reading,
+                    waitingSyncs: { client.waitingSyncs },
                     files: files,
                     server: door.server,
                     upkeep: upkeep,
@@ -227,6 +235,7 @@ final class Service: Sendable {
                 ),
                 rings: rings,
                 audit: audit,
+                source: source,
                 shipper: shipper,
                 drills: drills,
                 directory: directory
@@ -239,11 +248,12 @@ final class Service: Sendable {
         shipper.start()
         directory?.start()
         door.open(gateway) { [mode] router in
-            gateway.addRoutes(to: &router)
-            adminDoor.desks(at: gateway).add(to: &router)
+            client.addRoutes(to: &router)
+            WebRoutes.add(to: &router, accounts: accounts)
+            adminDoor.desks(at: accounts).add(to: &router)
             if mode.isBench {
                 AppendRoute(node).add(to: &router)
-                MembersRoute(gateway).add(to: &router)
+                MembersRoute(accounts).add(to: &router)
             }
         }
         signals.serve()
@@ -253,7 +263,7 @@ final class Service: Sendable {
         logger.record(.info, "stopping")
         health.add(.draining)
         door.drain(withinMilliseconds: configuration.server.shutdownGraceSeconds * 1_000) {
-            gateway.releaseLongPolls()
+            client.releaseLongPolls()
         }
         admin.stop()
         audit.stop()
@@ -268,7 +278,10 @@ final class Service: Sendable {
         rings.thread.stop()
         cluster.stop()
         node.stop()
-        gateway.stop()
+        gateway.stop {
+            accounts.stop()
+            client.stop()
+        }
         do { try files.close() } catch { throw StartFailure(error) }
         logger.record(.info, "stopped")
     }
@@ -373,12 +386,13 @@ final class Service: Sendable {
         _ node: RocksNode,
         _ files: NodeFiles,
         _ gateway: Gateway,
+        _ client: ClientServices,
         _ disk: DiskReserve
     ) {
         metrics.counter(.logSyncs) { Double(node.storageStatistics.syncs) }
         metrics.counter(.logEntries) { Double(node.storageStatistics.entries) }
         metrics.counter(.logAppendedBytes) { Double(node.storageStatistics.bytes) }
-        metrics.gauge(.syncWaiters) { Double(gateway.waitingSyncs) }
+        metrics.gauge(.syncWaiters) { Double(client.waitingSyncs) }
         metrics.counter(.messagesDropped) { Double(gateway.reading.messagesDropped) }
         metrics.gauge(.diskFreeBytes) { Double(disk.freeBytes) }
         metrics.gauge(.diskState) { Double(disk.level.rawValue) }
@@ -435,7 +449,6 @@ final class Service: Sendable {
         _ node: RocksNode,
         _ feed: ChangeFeed,
         _ pool: WorkerPool,
-        _ keeper: BlobKeeper,
         _ fatal: @escaping @Sendable (any Error) -> Void
     ) -> Gateway {
         let logger = self.logger
@@ -461,7 +474,6 @@ final class Service: Sendable {
             node: GatewayNode(node),
             pool: pool,
             reading: reading,
-            media: keeper.library,
             report: { error, template in
                 logger.record(
                     .error,
@@ -490,30 +502,6 @@ final class Service: Sendable {
         metrics.counter(.pushRequests) { Double(pushing.requests) }
         metrics.counter(.pushFailures) { Double(pushing.failures) }
         return pushing
-    }
-
-    /// Nil where the configuration names no directory.
-    private func makeDirectoryWatch(_ gateway: Gateway, _ upkeep: Upkeep) -> DirectoryWatch? {
-        gateway.directory.map { directory in
-            let accounts = AccountAdministration(gateway)
-            return DirectoryWatch(
-                directory,
-                DirectoryWatch.Accounts(
-                    members: { try gateway.waiting { try await accounts.directoryMembers() } },
-                    lock: { user, isLocked in
-                        try gateway.waiting {
-                            try await accounts.lock(user, byDirectory: isLocked)
-                        }
-                    },
-                    followGroups: {
-                        try gateway.waiting { try await accounts.followDirectoryGroups() }
-                    }
-                ),
-                pauseSeconds: configuration.ldap.checkSeconds,
-                leads: { upkeep.partitions.contains { $0.partition == .control && $0.isLeader } },
-                logger: logger
-            )
-        }
     }
 
     // MARK: Administration
@@ -582,14 +570,5 @@ final class Service: Sendable {
                 exitStatus: 78
             )
         }
-    }
-}
-
-/// A value behind a lock, for closures that share it.
-final class Shared<Value: Sendable>: Sendable {
-    private let value: Mutex<Value>
-    init(_ value: Value) { self.value = Mutex(value) }
-    func withLock<Result: Sendable>(_ body: (inout Value) -> Result) -> Result {
-        value.withLock { body(&$0) }
     }
 }

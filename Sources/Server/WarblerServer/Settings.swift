@@ -1,7 +1,7 @@
 import Configuration
 import Egress
 import Encryption
-import Gateway
+import GatewayCore
 import HTTPService
 import Homeserver
 import Identity
@@ -142,7 +142,7 @@ extension EgressClient.Settings {
     init(_ configuration: Configuration) {
         self.init()
         let inside = configuration.push.gatewaysInside
-        isAllowedInside = { address in inside.contains { $0.contains(address.bytes) } }
+        isAllowedInside = { address in inside.contains { $0.contains(address) } }
     }
 }
 
@@ -208,18 +208,6 @@ extension HTTPSettings {
         connectionsPerTrustedAddressMax = limits.connectionsPerTrustedAddress
         streamsMax = limits.http2Streams
         streamResetsMax = limits.http2ResetsPer10Seconds
-        trustedProxies = configuration.network.trustedProxies.map {
-            guard let range = HTTPService.AddressRange("\($0)") else {
-                preconditionFailure("the configuration accepts only valid address ranges")
-            }
-            return range
-        }
-    }
-}
-
-extension SharedSettings {
-    init(_ configuration: Configuration) {
-        let values = configuration.shared.map { (ByteString($0), $1) }
-        self.init(Dictionary(uniqueKeysWithValues: values))
+        trustedProxies = configuration.network.trustedProxies
     }
 }

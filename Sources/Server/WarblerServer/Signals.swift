@@ -3,6 +3,7 @@ import Dispatch
 import Glibc
 import HTTPService
 import Logging
+import NodeRuntime
 import Observability
 import Synchronization
 

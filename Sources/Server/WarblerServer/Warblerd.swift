@@ -1,12 +1,15 @@
+import AdminAPI
 import AdminProtocol
 import ArgumentParser
+import BackupService
 import Configuration
 import Glibc
 import KeyFiles
+import NodeRuntime
 import Observability
+import Providers
 
-/// `warblerd`: one node. Wiring, upkeep (flush, disk reserve, key rotation), and what operators ask
-/// for.
+/// The `warblerd` command. It parses the arguments, then runs a node or a single offline operation.
 @main
 struct Warblerd: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -186,7 +189,7 @@ struct Warblerd: ParsableCommand {
                     keysOf: restoreKeysAsOf
                 ).run()
             } else if let offline {
-                try OfflineCommand(name: offline, argumentsText: arguments).run(loaded, mode)
+                guard try runOffline(offline, loaded, mode) else { throw ExitCode(1) }
             } else {
                 let again = self
                 try Service(loaded, mode) { try again.read() }.run()
@@ -196,6 +199,25 @@ struct Warblerd: ParsableCommand {
             writeError(failure.description)
             throw ExitCode(failure.exitStatus)
         }
+    }
+
+    /// Runs the command of `--offline` and returns whether it succeeded.
+    private func runOffline(
+        _ name: String,
+        _ configuration: Configuration,
+        _ mode: StoreMode
+    ) throws -> Bool {
+        let parsed: AdminValue
+        do { parsed = try AdminValue(parsing: arguments) } catch {
+            throw ValidationError("--arguments is not valid JSON: \(error)")
+        }
+        guard name == "ldap.check" else {
+            return try OfflineCommand(name: name, arguments: parsed).run(configuration, mode)
+        }
+        guard let settings = LDAPSettings(configuration.ldap) else {
+            throw ValidationError("LDAP is not configured. Set `ldap.uris`.")
+        }
+        return OfflineCommand.checkLDAP(settings)
     }
 
     private func load() throws -> Configuration {
@@ -262,9 +284,4 @@ private func hardenProcess() {
         setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &files)
     }
     signal(SIGPIPE, SIG_IGN)
-}
-
-func writeError(_ text: String) {
-    let bytes = Array((text + "\n").utf8)
-    _ = bytes.withUnsafeBytes { Glibc.write(STDERR_FILENO, $0.baseAddress, $0.count) }
 }

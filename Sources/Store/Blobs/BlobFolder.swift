@@ -1,5 +1,6 @@
 package import Encryption
 import Glibc
+import Primitives
 import Synchronization
 
 /// Encrypted files under the names of their contents, beside the databases of a node. All nodes of a cluster, and its

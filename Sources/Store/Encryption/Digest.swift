@@ -1,4 +1,5 @@
 internal import CCipher
+internal import Primitives
 
 /// A SHA-256 value held in place: no allocation, fit to be a dictionary key or a field.
 package struct Digest: Hashable, Sendable, CustomStringConvertible {
@@ -108,29 +109,4 @@ package struct DigestBuilder: ~Copyable {
         precondition(done == 1, "SHA-256 needs no more than memory")
         return Digest(out)
     }
-}
-
-/// Lower-case hexadecimal, two digits per byte.
-package func hexadecimal(_ bytes: some Collection<UInt8>) -> String {
-    let digits = Array("0123456789abcdef".utf8)
-    var text: [UInt8] = []
-    text.reserveCapacity(bytes.count * 2)
-    for byte in bytes {
-        text.append(digits[Int(byte >> 4)])
-        text.append(digits[Int(byte & 15)])
-    }
-    return String(decoding: text, as: UTF8.self)
-}
-
-/// Nil for anything but pairs of small digits.
-package func hexadecimalBytes(_ digits: some StringProtocol) -> [UInt8]? {
-    let values = digits.utf8.compactMap { digit -> UInt8? in
-        switch digit {
-        case UInt8(ascii: "0")...UInt8(ascii: "9"): digit - UInt8(ascii: "0")
-        case UInt8(ascii: "a")...UInt8(ascii: "f"): digit - UInt8(ascii: "a") + 10
-        default: nil
-        }
-    }
-    guard values.count == digits.utf8.count, values.count.isMultiple(of: 2) else { return nil }
-    return stride(from: 0, to: values.count, by: 2).map { values[$0] << 4 | values[$0 + 1] }
 }

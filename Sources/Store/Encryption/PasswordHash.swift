@@ -1,4 +1,5 @@
 internal import CCipher
+internal import Primitives
 
 /// The cost of one Argon2id hash (RFC 9106).
 package struct PasswordCost: Equatable, Sendable {
@@ -76,7 +77,7 @@ package enum PasswordHash {
         if let pepper { tag = Cipher.hmacSHA256(key: pepper.secret, tag) }
         let keyID = pepper.map { ",keyid=\($0.id)" } ?? ""
         return "$argon2id$v=19$m=\(cost.memoryKiB),t=\(cost.passes),p=\(cost.lanes)\(keyID)"
-            + "$\(encodeBase64(salt))$\(encodeBase64(tag))"
+            + "$\(Base64.encode(salt))$\(Base64.encode(tag))"
     }
 
     package enum Verdict: Equatable, Sendable {
@@ -131,8 +132,8 @@ private struct StoredHash {
         }
         let pepper = numbers.removeValue(forKey: "keyid")
         guard numbers.count == 3, let memory = numbers["m"], let passes = numbers["t"],
-            let lanes = numbers["p"], let salt = decodeBase64(fields[4]),
-            let tag = decodeBase64(fields[5]), salt.count >= 8, salt.count <= 64,
+            let lanes = numbers["p"], let salt = Base64.decodeCanonical(fields[4]),
+            let tag = Base64.decodeCanonical(fields[5]), salt.count >= 8, salt.count <= 64,
             tag.count == PasswordHash.tagCount
         else { return nil }
         cost = PasswordCost(passes: passes, memoryKiB: memory, lanes: lanes)

@@ -1,4 +1,5 @@
 internal import CCipher
+internal import Primitives
 
 /// 32 secret bytes in a slot outside the Swift heap: kept out of core dumps, locked in memory
 /// where the limit allows it, zeroed when the last holder lets go.

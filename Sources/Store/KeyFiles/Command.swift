@@ -1,6 +1,7 @@
 internal import Encryption
 internal import Glibc
-internal import Threads
+internal import Platform
+internal import Primitives
 
 struct CommandFailure: Error, CustomStringConvertible {
     let description: String
@@ -22,59 +23,30 @@ enum Command {
         guard let program = arguments.first else {
             throw CommandFailure("no command is configured")
         }
-        var ends: [Int32] = [0, 0]
-        guard pipe(&ends) == 0 else { throw failure("pipe") }
-        for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
-        let process: pid_t
-        do throws(CommandFailure) {
-            process = try spawn(program, arguments, environment, output: ends[1])
-        } catch {
-            for end in ends { close(end) }
-            throw error
-        }
-        close(ends[1])
-        defer { close(ends[0]) }
+        let (process, output): (Subprocess, Int32)
+        do throws(Subprocess.Failure) {
+            (process, output) = try Subprocess.startPiped(
+                arguments,
+                environment: environment,
+                input: .null
+            )
+        } catch { throw CommandFailure(error.description) }
+        defer { close(output) }
         var bytes: [UInt8]
         do throws(CommandFailure) {
-            bytes = try drain(ends[0], seconds: seconds, limit: limit)
+            bytes = try drain(output, seconds: seconds, limit: limit)
         } catch {
-            kill(process, SIGKILL)
-            _ = wait(for: process)
+            process.send(SIGKILL)
+            process.wait()
             throw error
         }
-        let status = wait(for: process)
-        guard status == 0 else {
+        let status = process.wait()
+        guard status == .exited(0) else {
             // What a failing program printed may be half a key.
             Cipher.wipe(&bytes)
-            let signal = status & 0x7F
-            throw CommandFailure(
-                signal == 0
-                    ? "\(program) exited with status \(status >> 8 & 0xFF)"
-                    : "\(program) was terminated by signal \(signal)"
-            )
+            throw CommandFailure("\(program) \(status)")
         }
         return bytes
-    }
-
-    private static func spawn(
-        _ program: String,
-        _ arguments: [String],
-        _ environment: [String],
-        output: Int32
-    ) throws(CommandFailure) -> pid_t {
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
-        posix_spawn_file_actions_adddup2(&actions, output, 1)
-        var process: pid_t = 0
-        let code = withCStrings(arguments) { argv in
-            withCStrings(environment) { posix_spawnp(&process, program, &actions, nil, argv, $0) }
-        }
-        guard code == 0 else {
-            throw CommandFailure("\(program): \(String(cString: strerror(code)))")
-        }
-        return process
     }
 
     private static func drain(
@@ -85,23 +57,19 @@ enum Command {
         // One buffer with room for all: an array that is outgrown leaves its bytes behind.
         var bytes = [UInt8](repeating: 0, count: limit + 1)
         var filled = 0
-        let deadline = monotonicMilliseconds() + seconds * 1_000
-        do throws(CommandFailure) {
+        let deadline = MonotonicTime.now.adding(milliseconds: UInt64(clamping: seconds * 1_000))
+        var waiting = [pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)]
+        do {
             while true {
-                let left = deadline - monotonicMilliseconds()
-                guard left > 0 else {
+                guard try Subprocess.poll(&waiting, until: deadline) else {
                     throw CommandFailure("the command timed out after \(seconds) s")
                 }
-                var waiting = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
-                let ready = poll(&waiting, 1, Int32(clamping: left))
-                if ready < 0, errno != EINTR { throw failure("poll") }
-                guard ready > 0 else { continue }
                 let count = bytes.withUnsafeMutableBytes {
                     read(descriptor, $0.baseAddress! + filled, $0.count - filled)
                 }
                 if count < 0 {
                     if errno == EINTR { continue }
-                    throw failure("read")
+                    throw CommandFailure("read: \(String(cString: strerror(errno)))")
                 }
                 if count == 0 { break }
                 filled += count
@@ -111,25 +79,9 @@ enum Command {
             }
         } catch {
             Cipher.wipe(&bytes)
-            throw error
+            throw CommandFailure("\(error)")
         }
         bytes.removeLast(bytes.count - filled)
         return bytes
-    }
-
-    private static func wait(for process: pid_t) -> Int32 {
-        var status: Int32 = 0
-        while waitpid(process, &status, 0) < 0, errno == EINTR {}
-        return status
-    }
-
-    private static func monotonicMilliseconds() -> Int {
-        var now = timespec()
-        clock_gettime(CLOCK_MONOTONIC, &now)
-        return now.tv_sec * 1_000 + now.tv_nsec / 1_000_000
-    }
-
-    private static func failure(_ call: String) -> CommandFailure {
-        CommandFailure("\(call): \(String(cString: strerror(errno)))")
     }
 }

@@ -1,5 +1,6 @@
 package import Encryption
 internal import Glibc
+internal import Primitives
 
 /// Where a root key comes from. Warbler never stores one.
 ///
@@ -184,13 +185,12 @@ extension RootKeySource {
 package enum RootKeyText {
     /// 64 hexadecimal digits and a line end: what `warbler keys root new` writes.
     package static func encode(_ key: [UInt8]) -> [UInt8] {
-        let digits = Array("0123456789abcdef".utf8)
         var text: [UInt8] = []
-        for byte in key {
-            text.append(digits[Int(byte >> 4)])
-            text.append(digits[Int(byte & 15)])
-        }
-        return text + [UInt8(ascii: "\n")]
+        // One allocation, because a buffer that an array outgrows is not wiped.
+        text.reserveCapacity(key.count * 2 + 1)
+        hexadecimal(key, into: &text)
+        text.append(UInt8(ascii: "\n"))
+        return text
     }
 
     static func decode(_ bytes: [UInt8]) -> [UInt8]? {
@@ -200,46 +200,17 @@ package enum RootKeyText {
             let end = bytes.lastIndex(where: { !isSpace($0) })
         else { return nil }
         let text = bytes[start...end]
-        let key = text.count == 64 ? hexadecimal(text) : base64(text)
+        let key = text.count == 64 ? hexadecimalBytes(text, allowsUppercase: true) : base64(text)
         return key?.count == SecretKey.count ? key : nil
     }
 
-    private static func hexadecimal(_ text: ArraySlice<UInt8>) -> [UInt8]? {
-        var key: [UInt8] = []
-        // What an array outgrows is not wiped.
-        key.reserveCapacity(SecretKey.count)
-        var high: UInt8?
-        for character in text {
-            guard let digit = Character(UnicodeScalar(character)).hexDigitValue else { return nil }
-            if let held = high {
-                key.append(held << 4 | UInt8(digit))
-                high = nil
-            } else {
-                high = UInt8(digit)
-            }
-        }
-        return high == nil ? key : nil
-    }
-
+    /// Decodes standard Base64, ignoring `=` at any position.
     private static func base64(_ text: ArraySlice<UInt8>) -> [UInt8]? {
-        let alphabet = Array(
-            "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8
-        )
-        var key: [UInt8] = []
-        key.reserveCapacity(text.count)
-        var held: UInt32 = 0
-        var bits: UInt32 = 0
-        for character in text where character != UInt8(ascii: "=") {
-            guard let value = alphabet.firstIndex(of: character) else { return nil }
-            held = held << 6 | UInt32(value)
-            bits += 6
-            if bits >= 8 {
-                bits -= 8
-                key.append(UInt8(truncatingIfNeeded: held >> bits))
-            }
-            held &= (1 << bits) - 1
-        }
-        return key
+        var unpadded: [UInt8] = []
+        unpadded.reserveCapacity(text.count)
+        defer { Cipher.wipe(&unpadded) }
+        for byte in text where byte != UInt8(ascii: "=") { unpadded.append(byte) }
+        return Base64.decode(unpadded)
     }
 }
 

@@ -1,10 +1,10 @@
 import AdminProtocol
 import Backups
-import Encryption
 import Glibc
 import KeyFiles
+import Primitives
 import Synchronization
-import Threads
+import Platform
 
 /// A server that is restored and started in a folder of its own, and leaves nothing behind.
 final class DrillServer {
@@ -20,7 +20,7 @@ final class DrillServer {
     private let folder: String
     /// In the environment of its processes only: what a killed drill leaves behind, nobody can read.
     private let rootKey = hexadecimal(Entropy.bytes(32))
-    private var child: pid_t?
+    private var child: Subprocess?
 
     /// - Parameter parent: Where there is room for it.
     init(in parent: String) throws {
@@ -61,7 +61,7 @@ final class DrillServer {
         let output = folder + "/answer"
         let status = wait(for: try start(words, output: output))
         let answer = String(decoding: try readSmallFile(output) ?? [], as: UTF8.self)
-        guard status == 0, let line = answer.split(separator: "\n").last,
+        guard status == .exited(0), let line = answer.split(separator: "\n").last,
             case .result(let value)? = try? AdminReply(line: Array(line.utf8)),
             let name = value["server_name"]?.string, let partitions = value["partitions"]?.integer
         else { throw Trouble(message: lastMessage) }
@@ -98,8 +98,7 @@ final class DrillServer {
                 throw Trouble(message: "\(failure.message) [\(failure.code)]")
             } catch {
                 // It is still starting.
-                var status: Int32 = 0
-                guard waitpid(child, &status, WNOHANG) == 0 else {
+                guard !child.hasExited() else {
                     self.child = nil
                     throw Trouble(message: lastMessage)
                 }
@@ -111,7 +110,7 @@ final class DrillServer {
     /// Ends it, and removes all that there was of it.
     func remove() {
         if let child {
-            kill(child, SIGTERM)
+            child.send(SIGTERM)
             _ = wait(for: child)
         }
         try? removeTree(folder)
@@ -125,48 +124,28 @@ final class DrillServer {
             ?? "warblerd exited without an error message"
     }
 
-    private func wait(for child: pid_t) -> Int32 {
-        var status: Int32 = 0
-        while waitpid(child, &status, 0) < 0, errno == EINTR {
-            // It may not have heard of it.
-            if Self.wasInterrupted { kill(child, SIGTERM) }
+    private func wait(for child: Subprocess) -> Subprocess.ExitStatus {
+        child.wait {
+            // The signal may have been sent to this process only.
+            if Self.wasInterrupted { child.send(SIGTERM) }
         }
-        return status
     }
 
     private static func goOn() throws {
         if wasInterrupted { throw Trouble(message: "the drill was interrupted") }
     }
 
-    private func start(_ words: [String], output: String) throws -> pid_t {
+    private func start(_ words: [String], output: String) throws -> Subprocess {
         try Self.goOn()
-        // Where this process is killed, nobody would end them.
-        let all =
-            ["setpriv", "--pdeathsig", "KILL", OfflineNode.daemonPath, "--config"]
-            + [folder + "/warbler.yaml"] + words
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        let flags = O_WRONLY | O_CREAT | O_TRUNC
-        posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, output, flags, 0o600)
-        posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, messages, flags, 0o600)
-        var attributes = posix_spawnattr_t()
-        posix_spawnattr_init(&attributes)
-        defer { posix_spawnattr_destroy(&attributes) }
-        var signals = sigset_t()
-        sigemptyset(&signals)
-        for number in Self.signals { sigaddset(&signals, number) }
-        posix_spawnattr_setsigdefault(&attributes, &signals)
-        posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGDEF))
         setenv(Self.keyVariable, rootKey, 1)
         defer { unsetenv(Self.keyVariable) }
-        var child = pid_t()
-        let result = withCStrings(all) {
-            posix_spawnp(&child, all[0], &actions, &attributes, $0, environ)
-        }
-        guard result == 0 else {
-            throw Trouble(message: "cannot run \(all[0]): \(String(cString: strerror(result)))")
-        }
-        return child
+        do throws(Subprocess.Failure) {
+            return try Subprocess(
+                [OfflineNode.daemonPath, "--config", folder + "/warbler.yaml"] + words,
+                output: .outputFile(output),
+                error: .outputFile(messages),
+                diesWithThread: true
+            )
+        } catch { throw Trouble(message: "cannot run \(error)") }
     }
 }

@@ -3,7 +3,7 @@ import ArgumentParser
 import Configuration
 import Glibc
 import Primitives
-import Threads
+import Platform
 
 /// How to find the node and how to show what it says.
 struct NodeOptions: ParsableArguments {

@@ -1,6 +1,6 @@
 import AdminProtocol
 import Glibc
-import Threads
+import Platform
 
 /// A stopped node: the daemon's program, which lies beside this one, is run for one command. It
 /// prints the lines that the socket would carry, and refuses when another process has the data.
@@ -11,21 +11,21 @@ struct OfflineNode {
         _ request: AdminRequest,
         progress: (AdminValue) -> Void
     ) throws(AdminClient.Problem) -> AdminValue {
-        var ends: [Int32] = [0, 0]
-        guard pipe(&ends) == 0 else { throw .interrupted("cannot create a pipe to warblerd") }
-        let child = start(request, output: ends[1])
-        close(ends[1])
-        defer { close(ends[0]) }
-        guard let child else {
-            throw .interrupted("cannot start \(Self.daemonPath)")
-        }
-        guard let stream = fdopen(dup(ends[0]), "r") else {
+        let arguments = [
+            Self.daemonPath, "--config", configurationFile, "--offline", request.command,
+            "--arguments", request.arguments.json(),
+        ]
+        // `nohup` and a shell's background jobs must protect the daemon as well as this process.
+        let signals = [SIGHUP, SIGINT, SIGQUIT]
+        guard let (child, output) = try? Subprocess.startPiped(arguments, preservedSignals: signals)
+        else { throw .interrupted("cannot start \(Self.daemonPath)") }
+        guard let stream = fdopen(output, "r") else {
+            close(output)
             throw .interrupted("cannot read the output of warblerd")
         }
         defer { fclose(stream) }
         let answer = read(stream, progress)
-        var status: Int32 = 0
-        waitpid(child, &status, 0)
+        child.wait()
         switch answer {
         case .result(let value): return value
         case .failure(let failure): throw .refused(failure)
@@ -50,22 +50,6 @@ struct OfflineNode {
             case nil: continue
             }
         }
-    }
-
-    private func start(_ request: AdminRequest, output: Int32) -> pid_t? {
-        let arguments = [
-            Self.daemonPath, "--config", configurationFile, "--offline", request.command,
-            "--arguments", request.arguments.json(),
-        ]
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO)
-        var child = pid_t()
-        let result = withCStrings(arguments) {
-            posix_spawn(&child, Self.daemonPath, &actions, nil, $0, environ)
-        }
-        return result == 0 ? child : nil
     }
 
     /// `warblerd` in the folder of this program.

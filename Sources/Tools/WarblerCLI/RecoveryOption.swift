@@ -4,6 +4,7 @@ import Backups
 import Encryption
 import Glibc
 import KeyFiles
+import Primitives
 
 /// The file with the recovery key.
 struct RecoveryOption: ParsableArguments {

@@ -1,6 +1,6 @@
 import AdminProtocol
 import Primitives
-import Threads
+import Platform
 
 /// A text formatter for command results. It prints one field per line, and a list of objects as a table.
 ///

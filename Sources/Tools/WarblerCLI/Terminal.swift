@@ -1,5 +1,5 @@
 import Glibc
-import Threads
+import Platform
 
 /// What a person sees and types.
 enum Terminal {

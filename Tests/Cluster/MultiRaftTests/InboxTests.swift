@@ -1,7 +1,7 @@
 import Primitives
 import Synchronization
 import Testing
-import Threads
+import Platform
 
 import MultiRaft
 

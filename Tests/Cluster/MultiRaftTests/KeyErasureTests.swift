@@ -579,10 +579,7 @@ struct KeyErasureTests {
         ]
     )
     func golden(hexadecimal: String, fact: Fact) throws {
-        let digits = Array(hexadecimal.utf8)
-        let bytes: [UInt8] = stride(from: 0, to: digits.count, by: 2).map { place in
-            UInt8(String(decoding: digits[place..<place + 2], as: UTF8.self), radix: 16)!
-        }
+        let bytes = try #require(hexadecimalBytes(hexadecimal))
         var writer = ByteWriter()
         fact.encode(into: &writer)
         #expect(writer.bytes == bytes)

@@ -8,13 +8,8 @@ import Testing
 /// What nodes say to each other about commands, as `Specs/Reference/Formats/Commands.md` draws it.
 @Suite("Forwarded commands")
 struct ForwardingTests {
-    private func hex(_ bytes: [UInt8]) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    }
-
     private func bytes(_ hex: String) -> [UInt8] {
-        let digits = hex.utf8.map { UInt8($0 < 0x3A ? $0 - 0x30 : $0 - 0x57) }
-        return stride(from: 0, to: digits.count, by: 2).map { digits[$0] << 4 | digits[$0 + 1] }
+        hexadecimalBytes(hex)!
     }
 
     private static let requests: [(ForwardedRequest, String)] = [
@@ -45,7 +40,7 @@ struct ForwardingTests {
 
     @Test("A request travels with its partition and its gateway's clock", arguments: requests)
     func request(request: ForwardedRequest, golden: String) throws {
-        #expect(hex(request.encoded) == golden)
+        #expect(hexadecimal(request.encoded) == golden)
         #expect(try ForwardedRequest(bytes(golden)[...]) == request)
     }
 
@@ -67,7 +62,7 @@ struct ForwardingTests {
     @Test("What became of it is written and read as it always was", arguments: outcomes)
     func outcome(outcome: CommandOutcome, golden: String) throws {
         let answer = ForwardedOutcome(clock: HybridTimestamp(9), outcome: outcome)
-        #expect(hex(answer.encoded) == golden)
+        #expect(hexadecimal(answer.encoded) == golden)
         #expect(try ForwardedOutcome(bytes(golden)[...]) == answer)
     }
 

@@ -18,15 +18,11 @@ struct FoundingTests {
         )
     )
 
-    private func text(_ bytes: [UInt8]) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    }
-
     @Test("The bytes of a record that begins an incarnation, version 1")
     func golden() throws {
         let begun = IncarnationBegun(group, outboxAbove: 300, keysAbove: 7)
         #expect(
-            text(begun.encoded)
+            hexadecimal(begun.encoded)
                 == "011b" + "01" + "0000000000000102" + "0000000000000304" + "02"
                 + "0201ac02" + "00" + "0105" + "00" + "00" + "ac02" + "07"
         )

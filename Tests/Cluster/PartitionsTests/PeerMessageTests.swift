@@ -239,13 +239,9 @@ struct PeerMessageTests {
         return message
     }
 
-    private func hex(_ bytes: [UInt8]) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    }
-
     @Test("Each is written and read as it always was", arguments: golden)
     func bytes(message: PeerMessage, golden: String) throws {
-        #expect(hex(message.encoded) == golden)
+        #expect(hexadecimal(message.encoded) == golden)
         #expect(try PeerMessage(message.encoded[...]) == message)
     }
 

@@ -3,7 +3,7 @@ import PeerLinks
 import Primitives
 import Synchronization
 import Testing
-import Threads
+import Platform
 
 @Suite("Links that are slow, cut or moved", .timeLimit(.minutes(5)))
 struct BrokenLinkTests {

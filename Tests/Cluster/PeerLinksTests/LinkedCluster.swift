@@ -14,7 +14,7 @@ import RocksKeyValue
 import Synchronization
 import TestLiterals
 import Testing
-import Threads
+import Platform
 
 /// Three nodes that were founded together, as a `warblerd` runs each: with threads, databases and clocks of
 /// its own, and links to the others over loopback.

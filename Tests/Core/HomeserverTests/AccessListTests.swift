@@ -12,11 +12,11 @@ struct AccessListTests {
 
     /// 10.n.0.0/16
     private func sites(_ numbers: UInt8...) -> Networks {
-        Networks(numbers.compactMap { Network([10, $0, 0, 0], prefixBits: 16) })
+        Networks(numbers.compactMap { IPNetwork([10, $0, 0, 0], prefixBits: 16) })
     }
 
-    private func address(in site: UInt8) -> Network {
-        Network(address: 0xFFFF_0A00_0007 | UInt128(site) << 16)
+    private func address(in site: UInt8) -> IPNetwork {
+        IPNetwork(address: IPAddress(number: 0xFFFF_0A00_0007 | UInt128(site) << 16))
     }
     private func owner(in site: UInt8) -> Origin { Origin(.owner, from: address(in: site)) }
 
@@ -51,26 +51,26 @@ struct AccessListTests {
             return ((UInt8(truncatingIfNeeded: generator.next()) >> free) << free, free)
         }
         let networks = Networks(
-            blocks.compactMap { Network([10, 0, 0, $0.first], prefixBits: 32 - $0.free) }
+            blocks.compactMap { IPNetwork([10, 0, 0, $0.first], prefixBits: 32 - $0.free) }
         )
         for last in UInt8.min...UInt8.max {
             let isIn = blocks.contains { last >> $0.free == $0.first >> $0.free }
-            let one = Network(address: 0xFFFF_0A00_0000 | UInt128(last))
+            let one = IPNetwork(address: IPAddress(number: 0xFFFF_0A00_0000 | UInt128(last)))
             #expect(networks.contains(one) == isIn, "\(one)")
         }
     }
 
     @Test("IPv4 and IPv6 are apart, and a network begins at its first address")
     func families() throws {
-        let four = try #require(Network([0, 0, 0, 0], prefixBits: 0))
-        let six = try #require(Network([UInt8](repeating: 0, count: 16), prefixBits: 0))
-        let both = [address(in: 1), Network(address: .max)]
+        let four = try #require(IPNetwork([0, 0, 0, 0], prefixBits: 0))
+        let six = try #require(IPNetwork([UInt8](repeating: 0, count: 16), prefixBits: 0))
+        let both = [address(in: 1), IPNetwork(address: IPAddress(number: .max))]
         #expect(both.map(Networks([four]).contains) == [true, false])
         #expect(both.map(Networks([six]).contains) == [false, true])
         #expect(
             "\(four) \(six) \(GoldenDesks.list.denied.all[0])" == "0.0.0.0/0 ::/0 2001:db8::/32"
         )
-        #expect(Network([10, 1, 2, 3], prefixBits: 8) == nil)
+        #expect(IPNetwork([10, 1, 2, 3], prefixBits: 8) == nil)
     }
 
     @Test(
@@ -120,7 +120,7 @@ struct AccessListTests {
     func restore() throws {
         var leader = try Leader(seed: 1, of: .control)
         var restored = RestoredLists()
-        let all = Networks([try #require(Network([10, 0, 0, 0], prefixBits: 14))])
+        let all = Networks([try #require(IPNetwork([10, 0, 0, 0], prefixBits: 14))])
         restored.note(
             .accessListSet(.init(AccessList(owners, allowed: all, denied: sites(2)))),
             isKept: true

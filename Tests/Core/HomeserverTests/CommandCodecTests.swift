@@ -20,7 +20,7 @@ struct CommandCodecTests {
     @Test("A command is written and read as it always was", arguments: GoldenCommand.all)
     func bothWays(golden: GoldenCommand) throws {
         let command = command(golden.action)
-        #expect(hex(command.encoded) == Self.head + golden.hex)
+        #expect(hexadecimal(command.encoded) == Self.head + golden.hex)
         #expect(try Command(bytes(Self.head + golden.hex)[...]) == command)
     }
 

@@ -4,13 +4,13 @@ import Primitives
 import TestLiterals
 
 private let time: WallTime = 1_700_000_000_000
-private let office = Network([10, 1, 0, 0], prefixBits: 16)!
-private let far = Network(
+private let office = IPNetwork([10, 1, 0, 0], prefixBits: 16)!
+private let far = IPNetwork(
     [0x20, 1, 0x0D, 0xB8] + [UInt8](repeating: 0, count: 12),
     prefixBits: 32
 )!
 private let scope = ListScope(role: .support, listener: .admin)
-private let origin = Origin(.owner, from: Network(address: 0xFFFF_0A01_0203))
+private let origin = Origin(.owner, from: IPNetwork(address: IPAddress(number: 0xFFFF_0A01_0203)))
 private let login = ExpiringName([9, 8], until: time)
 
 /// Rows that stand whole in facts and commands.

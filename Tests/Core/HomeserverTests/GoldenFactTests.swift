@@ -14,7 +14,7 @@ struct GoldenFactTests {
 
     @Test("A fact is written and read as it always was", arguments: GoldenFact.all)
     func bothWays(golden: GoldenFact) throws {
-        #expect(hex(encode(golden.fact)) == golden.hex)
+        #expect(hexadecimal(encode(golden.fact)) == golden.hex)
         var reader = ByteReader(bytes(golden.hex))
         #expect(try Fact(from: &reader) == golden.fact)
         try reader.expectEnd()
@@ -140,7 +140,7 @@ struct GoldenFactTests {
         let removed = Fact.aliasRemoved(AliasRemoved(alias: "#n:t"))
         let forgotten = Fact.roomForgotten(RoomForgotten(userID: "@a:t", roomID: "!r:t"))
         let golden = "0102340104236e3a7428010440613a740421723a74"
-        #expect(hex(EntryBody.encode([removed, forgotten])) == golden)
+        #expect(hexadecimal(EntryBody.encode([removed, forgotten])) == golden)
         #expect(try EntryBody.decode(bytes(golden)[...]) == [removed, forgotten])
     }
 
@@ -152,7 +152,7 @@ struct GoldenFactTests {
         ]
     )
     func answers(answer: CommandAnswer, golden: String) throws {
-        #expect(hex(answer.encoded) == golden)
+        #expect(hexadecimal(answer.encoded) == golden)
         #expect(try CommandAnswer(bytes(golden)) == answer)
     }
 

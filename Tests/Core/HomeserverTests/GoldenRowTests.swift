@@ -33,7 +33,7 @@ struct GoldenRowTests {
         "0102246d0e6d2e726f6f6d2e6d657373616765000440613a7401020000000000027b7d00000000000000000000"
 
     private func check<R: Row>(_ row: R, _ golden: String) throws {
-        #expect(hex(row.encoded) == golden)
+        #expect(hexadecimal(row.encoded) == golden)
         #expect(try R(bytes(golden)) == row)
         for version in 0...R.version + 1 where version != R.version {
             let other = [version] + bytes(golden).dropFirst()
@@ -265,7 +265,7 @@ struct GoldenRowTests {
         let golden =
             "0201020102ac02010105010600000007016b80d095ffbc3101010101010303626f7480d095ffbc31"
             + "0001034445560103696470017301010980d095ffbc31000103696470017300"
-        #expect(hex(factors.withVersion()) == golden)
+        #expect(hexadecimal(factors.withVersion()) == golden)
         #expect(try Factors(versioned: bytes(golden)[...]) == factors)
     }
 
@@ -326,7 +326,7 @@ struct GoldenRowTests {
             "010440613a7480d095ffbc310101\(digits)ac020000000000000005020102"
         )
         let details = MediaDetails(key: [7], type: "image/png", name: "p")
-        #expect(hex(details.withVersion()) == "01010709696d6167652f706e670170")
+        #expect(hexadecimal(details.withVersion()) == "01010709696d6167652f706e670170")
         var tally = MediaTallyRow()
         (tally.files, tally.bytes) = (2, 300)
         tally.awaited = [.init(mediaID: "m", until: time)]

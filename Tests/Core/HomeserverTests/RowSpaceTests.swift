@@ -13,17 +13,21 @@ struct RowSpaceTests {
     @Test("A key is its partition, its generation, its table, and the rest")
     func keys() {
         let keys = StateKeys(RowSpace(PartitionID(0x0102), Generation(3)))
-        #expect(hex(keys.applied.bytes) == "01020301")
-        #expect(hex(keys.roomByID("!r").bytes) == "010203102172")
+        #expect(hexadecimal(keys.applied.bytes) == "01020301")
+        #expect(hexadecimal(keys.roomByID("!r").bytes) == "010203102172")
         #expect(
-            hex(keys.timeline(5, StreamPosition(6)).bytes)
+            hexadecimal(keys.timeline(5, StreamPosition(6)).bytes)
                 == "0102031200000000000000050000000000000006"
         )
-        #expect(hex(keys.device("@a", "D").bytes) == "0102032140610001" + "44")
+        #expect(hexadecimal(keys.device("@a", "D").bytes) == "0102032140610001" + "44")
         #expect(
-            hex(keys.stateHistory(7, type: "t\0").bytes) == "0102031500000000000000077400ff0001"
+            hexadecimal(keys.stateHistory(7, type: "t\0").bytes)
+                == "0102031500000000000000077400ff0001"
         )
-        #expect(hex(StateKeys(.first(of: .keys)).wrappedKey(1).bytes) == "ffff01400000000000000001")
+        #expect(
+            hexadecimal(StateKeys(.first(of: .keys)).wrappedKey(1).bytes)
+                == "ffff01400000000000000001"
+        )
     }
 
     @Test("Which generations there are stands beside them")
@@ -31,8 +35,8 @@ struct RowSpaceTests {
         var generations = RowGenerations()
         #expect(generations.begin(RowLayout(1)) == .first)
         #expect(generations.begin(RowLayout(0x0203)) == Generation(2))
-        #expect(hex(RowGenerations.key(of: PartitionID(9))) == "00090000")
-        #expect(hex(generations.encoded) == "0102" + "0100000001" + "0200000203")
+        #expect(hexadecimal(RowGenerations.key(of: PartitionID(9))) == "00090000")
+        #expect(hexadecimal(generations.encoded) == "0102" + "0100000001" + "0200000203")
         #expect(try RowGenerations(generations.encoded) == generations)
     }
 

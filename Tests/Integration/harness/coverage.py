@@ -9,7 +9,9 @@ from . import openapi
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = ROOT / "Specs/Reference/MatrixCoverage.md"
 COMMAND = "Tests/Integration/write-coverage"
-GATEWAY = ROOT / "Sources/Server/Gateway"
+SERVER = ROOT / "Sources/Server"
+#: The modules that declare endpoints or their path prefixes.
+MODULES = ("GatewayCore", "ClientAPI", "WebUI")
 TESTS = ROOT / "Tests/Server/GatewayTests"
 #: These tests call every endpoint, so the page does not name them for any one operation.
 WALKERS = ("BadInput", "Refusals/ReadyRequests.swift", "Support", "Endpoints/CoverageTests.swift")
@@ -56,7 +58,7 @@ on a supported path, it returns status 405.
 
 - **Operation** is the method and the path after `/_matrix/client/<version>`. If the version is "—",
   the path is complete.
-- **File** is the source file of the endpoint, relative to `Sources/Server/Gateway`.
+- **File** is the source file of the endpoint, relative to `Sources/Server`.
 - **Test** is a test file that calls the operation, relative to `Tests/Server/GatewayTests`. "—"
   means that the generator found no direct call there.
 
@@ -112,7 +114,9 @@ _STRING = r'"((?:[^"\\]|\\.)*)"'
 def served():
     """Every endpoint that a file of the gateway declares, in the order of files."""
     sources = {
-        str(file.relative_to(GATEWAY)): file.read_text() for file in sorted(GATEWAY.rglob("*.swift"))
+        str(file.relative_to(SERVER)): file.read_text()
+        for module in MODULES
+        for file in sorted((SERVER / module).rglob("*.swift"))
     }
     lists = {}
     for name, text in sources.items():
@@ -125,7 +129,7 @@ def served():
             if part.startswith("["):
                 found += re.findall(_STRING, part)
             else:
-                found += prefixes(lists[part.removeprefix("Endpoint.")])
+                found += prefixes(lists[part.removeprefix("APIPrefixes.")])
         return found
 
     endpoints = []

@@ -94,7 +94,7 @@ def _table():
         for marks, commands in PERMISSIONS.values()
         for command in commands.split(", ")
     }
-    rules = (ROOT / "Sources/Server/WarblerServer/Access/CommandRule.swift").read_text()
+    rules = (ROOT / "Sources/Server/AdminAPI/CommandRule.swift").read_text()
     odd = {_request(command, {})[0] for command in table} ^ set(re.findall(r'"(\S+)": \.init', rules))
     assert not odd, f"PERMISSIONS and the server list different commands: {odd}"
     return table

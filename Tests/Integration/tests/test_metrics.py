@@ -12,7 +12,7 @@ from harness.prerequisites import unpacked_command
 
 from .test_snapshots import FEW
 
-DEFINITIONS = Path(__file__).resolve().parents[3] / "Sources/Server/Observability/MetricNames.swift"
+DEFINITIONS = Path(__file__).resolve().parents[3] / "Sources/System/Observability/MetricNames.swift"
 
 
 @pytest.mark.ci

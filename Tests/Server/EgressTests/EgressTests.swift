@@ -1,6 +1,7 @@
 import Egress
 import HTTPService
 import Logging
+import Primitives
 import Synchronization
 import Testing
 
@@ -16,7 +17,7 @@ struct EgressTests {
         ]
     )
     func outside(text: String) throws {
-        #expect(try #require(EgressAddress(text)).isPublic)
+        #expect(try #require(IPAddress(text)).isPublic)
     }
 
     @Test(
@@ -32,7 +33,7 @@ struct EgressTests {
         ]
     )
     func inside(text: String) throws {
-        #expect(try !#require(EgressAddress(text)).isPublic)
+        #expect(try !#require(IPAddress(text)).isPublic)
     }
 
     @Test("A URL names a web server by host, port and path, and nothing else")
@@ -119,7 +120,7 @@ struct EgressTests {
         _ adjust: (inout EgressClient.Settings) -> Void = { _ in }
     ) -> EgressClient {
         var settings = EgressClient.Settings()
-        settings.isAllowedInside = { $0 == EgressAddress("127.0.0.1") }
+        settings.isAllowedInside = { $0 == IPAddress("127.0.0.1") }
         adjust(&settings)
         return EgressClient(settings)
     }
@@ -153,7 +154,7 @@ struct EgressTests {
     @Test("A name that stands for this machine leads nobody here, whatever it stood for before")
     func rebinding() async throws {
         try await withServer { port, seen in
-            let addresses = Mutex([EgressAddress("8.8.8.8"), EgressAddress("127.0.0.1")])
+            let addresses = Mutex([IPAddress("8.8.8.8"), IPAddress("127.0.0.1")])
             let client = client {
                 $0.isAllowedInside = { _ in false }
                 $0.resolve = { _ in [addresses.withLock { $0.removeLast() }].compactMap(\.self) }
@@ -172,7 +173,7 @@ struct EgressTests {
         try await withServer { port, seen in
             let client = client {
                 $0.isAllowedInside = { _ in true }
-                $0.resolve = { _ in ["127.0.0.9", "127.0.0.1"].compactMap { EgressAddress($0) } }
+                $0.resolve = { _ in ["127.0.0.9", "127.0.0.1"].compactMap { IPAddress($0) } }
             }
             defer { client.stop() }
             let answer = try await post(client, "http://push.example.org:\(port)/x").get()

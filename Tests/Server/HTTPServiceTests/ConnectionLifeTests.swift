@@ -1,3 +1,4 @@
+import Primitives
 import Synchronization
 import Testing
 
@@ -306,7 +307,7 @@ struct ConnectionLifeTests {
         }
     }
 
-    private static let proxied: [AddressRange] = [AddressRange("127.0.0.0/8")].compactMap(\.self)
+    private static let proxied: [IPNetwork] = [IPNetwork("127.0.0.0/8")].compactMap(\.self)
 
     private static func head(_ line: String, for address: String, length: Int? = nil) -> String {
         let length = length.map { "Content-Length: \($0)\r\n" } ?? ""

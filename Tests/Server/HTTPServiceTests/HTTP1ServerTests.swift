@@ -1,3 +1,4 @@
+import Primitives
 import Testing
 
 import HTTPService
@@ -288,7 +289,7 @@ struct HTTP1ServerTests {
             try client.send(request)
             #expect(try client.answer()?.text == "127.0.0.1 false")
         }
-        try await TestServer.with({ $0.trustedProxies = [AddressRange("127.0.0.0/8")!] }) { test in
+        try await TestServer.with({ $0.trustedProxies = [IPNetwork("127.0.0.0/8")!] }) { test in
             let client = try test.client()
             try client.send(request)
             #expect(try client.answer()?.text == "9.9.9.9 true")

@@ -1,29 +1,10 @@
+import Primitives
 import Testing
 
 import HTTPService
 
 @Suite("Addresses")
 struct AddressTests {
-    @Test(
-        "Text and address are one",
-        arguments: [
-            ("127.0.0.1", "127.0.0.1"), ("::1", "::1"), ("::", "::"),
-            ("2001:db8::1", "2001:db8::1"),
-            ("2001:0db8:0:0:1:0:0:1", "2001:db8::1:0:0:1"), ("::ffff:1.2.3.4", "1.2.3.4"),
-            ("fe80:0:0:0:1:2:3:4", "fe80::1:2:3:4"), ("1:0:2:3:4:5:6:7", "1:0:2:3:4:5:6:7"),
-            ("1:2:3:4:5:6::", "1:2:3:4:5:6::"),
-        ]
-    )
-    func description(text: String, expected: String) throws {
-        let address = try #require(IPAddress(text))
-        #expect(address.description == expected)
-    }
-
-    @Test("Anything else is no address", arguments: ["", "1.2.3", "a", "1.2.3.4:5", "::1%eth0"])
-    func refused(text: String) {
-        #expect(IPAddress(text) == nil)
-    }
-
     @Test("A network is a /64 and a site a /48; of IPv4, both are the address")
     func networks() throws {
         let address = try #require(IPAddress("2001:db8:1:2:3:4:5:6"))
@@ -33,21 +14,14 @@ struct AddressTests {
         #expect(old.network == old && old.site == old)
     }
 
-    @Test("A block holds its addresses and no others")
-    func blocks() throws {
-        let block = try #require(AddressRange("10.1.0.0/16"))
-        #expect(block.contains(try #require(IPAddress("10.1.255.255"))))
-        #expect(!block.contains(try #require(IPAddress("10.2.0.0"))))
-        #expect(!block.contains(try #require(IPAddress("::a01:0"))))
-        let wide = try #require(AddressRange("2001:db8::/33"))
-        #expect(wide.contains(try #require(IPAddress("2001:db8:7fff::1"))))
-        #expect(!wide.contains(try #require(IPAddress("2001:db8:8000::1"))))
-        let all = try #require(AddressRange("0.0.0.0/0"))
-        #expect(all.contains(try #require(IPAddress("9.9.9.9"))))
-        #expect(!all.contains(try #require(IPAddress("2001::"))))
-        #expect(AddressRange("10.1.0.1/16") == nil)
-        #expect(AddressRange("10.0.0.0/33") == nil)
-        #expect(AddressRange("10.0.0.0/x") == nil)
+    @Test("A forwarded link-local address with a zone is the client, without the zone")
+    func zone() throws {
+        let client = ForwardedClient.address(
+            peer: try #require(IPAddress("::1")),
+            forwardedFor: ["fe80::1%1"],
+            trusted: [try #require(IPNetwork("::1"))]
+        )
+        #expect(client == IPAddress("fe80::1"))
     }
 
     @Test("One customer's network is an IPv4 address or an IPv6 /64")
@@ -76,7 +50,7 @@ struct AddressTests {
         ]
     )
     func forwarded(peer: String, lines: [String], expected: String) throws {
-        let trusted = [try #require(AddressRange("10.0.0.0/8"))]
+        let trusted = [try #require(IPNetwork("10.0.0.0/8"))]
         let address = ForwardedClient.address(
             peer: try #require(IPAddress(peer)),
             forwardedFor: lines,

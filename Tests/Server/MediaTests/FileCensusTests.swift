@@ -3,7 +3,7 @@ import Partitions
 import Primitives
 import Synchronization
 import Testing
-import Threads
+import Platform
 
 @Suite("Who has the uploaded files", .timeLimit(.minutes(5)))
 struct FileCensusTests {

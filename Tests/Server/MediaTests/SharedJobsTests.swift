@@ -3,7 +3,7 @@ import Media
 import Synchronization
 import TestLiterals
 import Testing
-import Threads
+import Platform
 
 @Suite("Work that people share", .timeLimit(.minutes(5)))
 struct SharedJobsTests {

@@ -1,5 +1,6 @@
 import Encryption
 import MatrixModel
+import Primitives
 import Testing
 
 import Providers

@@ -1,6 +1,6 @@
+import ChangeFeeds
 import Keyspace
 import MatrixModel
-import MultiRaft
 import Primitives
 import Reading
 import Sync

@@ -1,8 +1,8 @@
+import ChangeFeeds
 import Homeserver
 import KeyValue
 import Keyspace
 import MatrixModel
-import MultiRaft
 import Primitives
 import Projections
 import Reading

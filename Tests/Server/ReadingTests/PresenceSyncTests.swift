@@ -1,5 +1,5 @@
+import ChangeFeeds
 import MatrixModel
-import MultiRaft
 import Primitives
 import Reading
 import Sync

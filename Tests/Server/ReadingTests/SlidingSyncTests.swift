@@ -1,6 +1,6 @@
+import ChangeFeeds
 import Homeserver
 import MatrixModel
-import MultiRaft
 import Primitives
 import Reading
 import Sync

@@ -1,3 +1,4 @@
+import ChangeFeeds
 import Encryption
 import Homeserver
 import KeyValue

@@ -1,6 +1,6 @@
+import ChangeFeeds
 import Homeserver
 import MatrixModel
-import MultiRaft
 import Reading
 import Sync
 import Synchronization

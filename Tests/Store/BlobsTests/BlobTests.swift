@@ -1,5 +1,6 @@
 import Encryption
 import Foundation
+import Primitives
 import Testing
 
 import Blobs

@@ -1,10 +1,8 @@
+import Primitives
+
 /// The bytes a string of hexadecimal digits names.
 func hex(_ text: String) -> [UInt8] {
-    let digits = Array(text.utf8.filter { $0 != UInt8(ascii: " ") })
-    precondition(digits.count.isMultiple(of: 2), "two digits make a byte")
-    return stride(from: 0, to: digits.count, by: 2).map {
-        UInt8(String(decoding: digits[$0..<$0 + 2], as: UTF8.self), radix: 16)!
-    }
+    hexadecimalBytes(text.utf8.filter { $0 != UInt8(ascii: " ") }, allowsUppercase: true)!
 }
 
 /// `count` bytes that count up from `first`.

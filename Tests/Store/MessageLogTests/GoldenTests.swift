@@ -1,4 +1,3 @@
-import Encryption
 import KeyValue
 import MessageLog
 import Primitives
@@ -39,7 +38,7 @@ struct GoldenTests {
     }
 
     private func text(_ bytes: [UInt8]?) -> String {
-        (bytes ?? []).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        hexadecimal(bytes ?? [])
     }
 
     @Test("Records, version 1: kept, passing and pruned")

@@ -1,5 +1,6 @@
 import Foundation
 import KeyValue
+import Primitives
 import RocksKeyValue
 import Testing
 
@@ -56,7 +57,6 @@ struct GoldenTests {
     }
 
     private static func unhex(_ hex: String) -> [UInt8] {
-        let digits = hex.utf8.map { $0 < 0x3A ? $0 - 0x30 : $0 - 0x57 }
-        return stride(from: 0, to: digits.count, by: 2).map { digits[$0] << 4 | digits[$0 + 1] }
+        hexadecimalBytes(hex)!
     }
 }

@@ -1,6 +1,7 @@
 import Crypto
 package import Encryption
 import NIOSSL
+import Primitives
 
 /// What other nodes know a node by: the public half of its Ed25519 key.
 package struct PeerKey: Hashable, Sendable, CustomStringConvertible {

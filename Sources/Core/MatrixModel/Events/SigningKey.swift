@@ -1,4 +1,5 @@
 import Crypto
+import Primitives
 
 /// This server's Ed25519 key and the identifier others look it up by.
 package struct SigningKey: Sendable {

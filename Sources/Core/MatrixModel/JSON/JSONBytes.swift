@@ -1,3 +1,5 @@
+import Primitives
+
 /// Tests on eight bytes at once. Bit 7 of a byte in the result marks that byte; marks above the
 /// lowest one may be wrong, the lowest never is.
 enum ByteMask {
@@ -93,7 +95,7 @@ extension RawSpan {
     }
 
     private func codeUnit(_ start: Int) -> UInt32 {
-        (0..<4).reduce(0) { $0 << 4 | (hexDigit(byte(start + $1)) ?? 0) }
+        (0..<4).reduce(0) { $0 << 4 | UInt32(hexDigit(byte(start + $1)) ?? 0) }
     }
 
     /// The value of a number's checked bytes; infinite when it is too large for a `Double`.

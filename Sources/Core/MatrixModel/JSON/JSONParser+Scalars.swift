@@ -129,7 +129,7 @@ extension JSONParser {
             guard let digit = hexDigit(bytes[start + offset]) else {
                 throw .invalidEscape(at: start)
             }
-            unit = unit << 4 | digit
+            unit = unit << 4 | UInt32(digit)
         }
         return unit
     }
@@ -205,14 +205,4 @@ package let jsonIntegerMax: Int64 = 9_007_199_254_740_991
 func decimalDigit(_ byte: UInt8) -> UInt64? {
     let digit = byte &- UInt8(ascii: "0")
     return digit <= 9 ? UInt64(digit) : nil
-}
-
-@inline(__always)
-func hexDigit(_ byte: UInt8) -> UInt32? {
-    switch byte {
-    case UInt8(ascii: "0")...UInt8(ascii: "9"): UInt32(byte &- UInt8(ascii: "0"))
-    case UInt8(ascii: "a")...UInt8(ascii: "f"): UInt32(byte &- UInt8(ascii: "a") &+ 10)
-    case UInt8(ascii: "A")...UInt8(ascii: "F"): UInt32(byte &- UInt8(ascii: "A") &+ 10)
-    default: nil
-    }
 }

@@ -1,3 +1,5 @@
+import Primitives
+
 /// A body on its way in.
 final class BodyIntake {
     enum Purpose {

@@ -1,3 +1,5 @@
+import Primitives
+
 /// Takes a chunked body apart (RFC 9112 §7.1), strictly: CR LF only, hexadecimal sizes of at most
 /// eight digits, short extensions. Trailer fields are checked and dropped.
 package struct ChunkedDecoder {

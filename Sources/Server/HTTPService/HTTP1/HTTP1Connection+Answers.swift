@@ -1,4 +1,5 @@
 import NIOCore
+import Primitives
 
 /// From answers to bytes.
 extension HTTP1Connection: ExchangeCarrier, Flushable {

@@ -1,4 +1,5 @@
 import NIOCore
+import Primitives
 
 /// One HTTP/1 connection: parser, limits, order of answers and writing in one handler, since an
 /// idle connection with a long poll should cost little more than its socket.

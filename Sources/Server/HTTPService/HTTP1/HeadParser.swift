@@ -1,3 +1,5 @@
+package import Primitives
+
 /// How a request's body is delimited.
 package enum BodyFraming: Equatable {
     case none

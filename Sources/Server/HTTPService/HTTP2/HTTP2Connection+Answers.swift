@@ -1,5 +1,6 @@
 import NIOCore
 import NIOHTTP2
+import Primitives
 
 /// From answers to frames.
 extension HTTP2Connection: ExchangeCarrier, Flushable {

@@ -1,6 +1,7 @@
 import NIOCore
 import NIOHPACK
 import NIOHTTP2
+import Primitives
 
 /// One HTTP/2 connection. Streams are entries of a table rather than channels of their own: a
 /// request costs its frames and no pipeline.

@@ -1,4 +1,5 @@
 import NIOHPACK
+import Primitives
 
 /// An HTTP/2 request head, turned into the form that HTTP/1 heads have.
 struct HTTP2Head {

@@ -1,3 +1,4 @@
+import Primitives
 import Synchronization
 
 /// Bytes that clients make the server hold, counted in all, by network and by site, so that nobody

@@ -1,4 +1,5 @@
 import NIOCore
+import Primitives
 import Synchronization
 
 /// A connection that carries exchanges.

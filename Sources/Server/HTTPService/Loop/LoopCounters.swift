@@ -1,3 +1,4 @@
+package import Primitives
 import Synchronization
 
 /// What one event loop counts. Written by its thread only, read by anyone.

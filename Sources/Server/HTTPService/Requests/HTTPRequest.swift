@@ -1,4 +1,4 @@
-import Primitives
+package import Primitives
 
 /// One request, whole but for a body that its route takes as it comes. A value: handlers may keep it and pass it on as they like.
 ///

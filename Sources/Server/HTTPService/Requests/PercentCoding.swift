@@ -43,16 +43,6 @@ package enum PercentCoding {
     }
 }
 
-@inline(__always)
-func hexDigit(_ byte: UInt8) -> UInt8? {
-    switch byte {
-    case 0x30...0x39: byte - 0x30
-    case 0x41...0x46: byte - 0x37
-    case 0x61...0x66: byte - 0x57
-    default: nil
-    }
-}
-
 /// A query string of `application/x-www-form-urlencoded` shape, decoded item by item.
 struct Query {
     private let bytes: ArraySlice<UInt8>

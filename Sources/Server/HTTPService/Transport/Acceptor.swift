@@ -1,5 +1,6 @@
 import NIOCore
 import NIOSSL
+import Primitives
 
 /// Gives each accepted connection its handlers, or closes it if there are too many.
 struct Acceptor: Sendable {

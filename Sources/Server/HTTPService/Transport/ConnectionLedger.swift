@@ -1,3 +1,4 @@
+package import Primitives
 import Synchronization
 
 /// How many connections each network holds, and each site with all its networks. Shared by all event loops;
@@ -29,7 +30,7 @@ package final class ConnectionLedger: Sendable {
     private let perAddressMax: Int
     private let perTrustedAddressMax: Int
     private let totalMax: Int
-    private let trusted: [AddressRange]
+    private let trusted: [IPNetwork]
     private let books = Mutex(Books())
 
     package init(_ settings: HTTPSettings) {

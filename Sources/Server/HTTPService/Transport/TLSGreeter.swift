@@ -1,5 +1,6 @@
 import NIOCore
 import NIOTLS
+import Primitives
 
 /// Waits for the TLS handshake and puts the protocol that was agreed on in its own place.
 final class TLSGreeter: WheelEntry, ChannelInboundHandler, RemovableChannelHandler {

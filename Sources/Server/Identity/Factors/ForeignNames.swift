@@ -1,5 +1,5 @@
 package import Encryption
-import MatrixModel
+import Primitives
 
 /// Names for people of other systems: an account is found by one, and it tells nobody whose it is.
 package struct ForeignNames: Sendable {

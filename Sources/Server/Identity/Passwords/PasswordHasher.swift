@@ -2,7 +2,7 @@ package import Encryption
 import MatrixModel
 import Primitives
 import Synchronization
-import Threads
+import Platform
 
 /// Hashes and checks passwords on a few threads of their own, in a short queue. Each hash takes tens
 /// of milliseconds and megabytes: more at once would be an attack that pays for itself. Those who log in take

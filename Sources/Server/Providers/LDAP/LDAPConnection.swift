@@ -1,7 +1,7 @@
 import CLDAP
 import Glibc
 import Primitives
-import Threads
+import Platform
 
 /// One person, or whatever else the directory knows.
 struct LDAPEntry: Sendable {

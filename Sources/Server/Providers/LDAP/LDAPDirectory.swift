@@ -1,6 +1,6 @@
 package import Primitives
 import Synchronization
-import Threads
+import Platform
 
 /// The people whom an organisation keeps in a directory (LDAP): who somebody is, and whether their password is right.
 /// libldap blocks, so all of it runs on a few threads of its own.

@@ -1,3 +1,5 @@
+import Primitives
+
 /// Questions to a directory, in the words of RFC 4515.
 package enum LDAPFilter {
     /// `(attribute=value)`, whatever the value holds: it is compared, and never read as a part of the question.
@@ -17,13 +19,9 @@ package enum LDAPFilter {
                 UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "."),
                 UInt8(ascii: "_"), UInt8(ascii: "@"):
                 text.unicodeScalars.append(Unicode.Scalar(byte))
-            default: text += "\\" + hexadecimal(byte)
+            default: text += "\\" + hexadecimal([byte])
             }
         }
         return text
     }
-}
-
-func hexadecimal(_ byte: UInt8) -> String {
-    (byte < 16 ? "0" : "") + String(byte, radix: 16)
 }

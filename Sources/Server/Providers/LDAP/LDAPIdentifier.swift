@@ -1,3 +1,5 @@
+import Primitives
+
 /// What a directory knows people by for ever, as text and as the bytes that it compares.
 package enum LDAPIdentifier {
     private static let guidCount = 16
@@ -14,7 +16,7 @@ package enum LDAPIdentifier {
     package static func text(of value: [UInt8], in attribute: String) -> String? {
         guard isBinary(attribute) else { return String(validating: value, as: UTF8.self) }
         guard value.count == guidCount else { return nil }
-        var rest = order.map { hexadecimal(value[$0]) }[...]
+        var rest = order.map { hexadecimal([value[$0]]) }[...]
         return groups.map { count in
             defer { rest = rest.dropFirst(count) }
             return rest.prefix(count).joined()
@@ -24,14 +26,10 @@ package enum LDAPIdentifier {
     /// Nil for a text that the directory cannot know anybody by.
     package static func value(of text: String, in attribute: String) -> [UInt8]? {
         guard isBinary(attribute) else { return Array(text.utf8) }
-        let digits = Array(text.filter { $0 != "-" })
-        guard digits.count == 2 * guidCount else { return nil }
-        var value = [UInt8](repeating: 0, count: guidCount)
-        for (position, place) in order.enumerated() {
-            guard let byte = UInt8(String(digits[2 * position...2 * position + 1]), radix: 16)
-            else { return nil }
-            value[place] = byte
-        }
-        return value
+        let digits = text.utf8.filter { $0 != UInt8(ascii: "-") }
+        guard let bytes = hexadecimalBytes(digits, allowsUppercase: true), bytes.count == guidCount
+        else { return nil }
+        // The permutation is its own inverse.
+        return order.map { bytes[$0] }
     }
 }

@@ -1,7 +1,7 @@
 import Glibc
 import Primitives
 import Synchronization
-import Threads
+import Platform
 
 /// The way to a directory: a socket that libldap speaks through, and a second hold on it, by which every wait can be
 /// ended from outside. libldap itself waits for ever where the other side falls silent in the midst of TLS.

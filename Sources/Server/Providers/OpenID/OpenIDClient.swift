@@ -2,7 +2,7 @@ package import Egress
 import Encryption
 import MatrixModel
 package import Primitives
-import Threads
+import Platform
 
 /// Talks with one provider (OpenID Connect Core 1.0, authorization code flow). It keeps what the provider publishes,
 /// and nothing of anybody's login.
@@ -214,11 +214,7 @@ package final class OpenIDClient: Sendable {
         switch failure {
         case .notAllowed:
             "the provider's address is not allowed; if the issuer is on a private network, set `allow_private_address`"
-        case .unknownHost: "cannot resolve the provider's host name"
-        case .unreachable(let why): "cannot connect to the provider: \(why)"
-        case .timedOut: "the request to the provider timed out"
-        case .tooLarge: "the provider's response is too large"
-        case .stopped: "this node is shutting down"
+        default: "the request to the provider failed: \(failure)"
         }
     }
 }

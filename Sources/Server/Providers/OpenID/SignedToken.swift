@@ -1,5 +1,6 @@
 import Encryption
 package import MatrixModel
+import Primitives
 
 /// How providers may sign. Which one a key signs by is the key's to say: a token that names another one is refused.
 package enum SignatureAlgorithm: String, Sendable, CaseIterable {

@@ -1,5 +1,5 @@
+import ChangeFeeds
 package import Homeserver
-import MultiRaft
 import Primitives
 import Projections
 import Synchronization

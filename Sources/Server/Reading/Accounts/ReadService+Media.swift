@@ -1,8 +1,8 @@
+import ChangeFeeds
 package import Encryption
 package import Homeserver
 import Keyspace
 package import MatrixModel
-import MultiRaft
 package import Primitives
 
 /// An uploaded file, with what opens it.

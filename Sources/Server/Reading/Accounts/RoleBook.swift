@@ -1,6 +1,6 @@
+import ChangeFeeds
 package import Homeserver
 package import MatrixModel
-import MultiRaft
 import Primitives
 import Projections
 import Synchronization

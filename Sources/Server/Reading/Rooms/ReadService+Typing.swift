@@ -1,7 +1,7 @@
+import ChangeFeeds
 import Homeserver
 package import MatrixModel
 import MatrixRules
-import MultiRaft
 package import Primitives
 
 extension ReadService {

@@ -1,8 +1,8 @@
+import ChangeFeeds
 import Homeserver
 import Keyspace
 package import MatrixModel
 import MatrixRules
-import MultiRaft
 package import Primitives
 import Projections
 import Sync

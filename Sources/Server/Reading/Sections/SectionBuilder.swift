@@ -1,8 +1,8 @@
+import ChangeFeeds
 import Homeserver
 import Keyspace
 import MatrixModel
 import MatrixRules
-import MultiRaft
 import Primitives
 import Projections
 import Sync

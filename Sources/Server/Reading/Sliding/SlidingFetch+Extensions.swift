@@ -1,7 +1,7 @@
+import ChangeFeeds
 import Homeserver
 import MatrixModel
 import MatrixRules
-import MultiRaft
 import Primitives
 import Sync
 

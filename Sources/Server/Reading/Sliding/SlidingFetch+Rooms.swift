@@ -1,3 +1,4 @@
+import ChangeFeeds
 import Homeserver
 import Keyspace
 import MatrixModel

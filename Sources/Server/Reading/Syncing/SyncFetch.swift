@@ -1,9 +1,9 @@
+import ChangeFeeds
 import Encryption
 import Homeserver
 import Keyspace
 import MatrixModel
 import MatrixRules
-import MultiRaft
 import Primitives
 import Projections
 import Sync

@@ -1,10 +1,10 @@
+import ChangeFeeds
 import Keyspace
 package import MatrixModel
-import MultiRaft
 import Primitives
 import Sync
 import Synchronization
-import Threads
+import Platform
 
 /// The long poll. A sync that has nothing to tell is kept until the feed wakes it or its own
 /// time-out comes; no other timer touches it.

@@ -1,3 +1,4 @@
+import ChangeFeeds
 import Homeserver
 import Identity
 import Keyspace

@@ -1,7 +1,7 @@
 import AdminProtocol
 import ArgumentParser
 import Backups
-import Encryption
+import Primitives
 
 struct BackupCommands: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -4,7 +4,7 @@ import Backups
 import Glibc
 import KeyFiles
 import Primitives
-import Threads
+import Platform
 
 struct BackupDrillCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -3,7 +3,7 @@ import ArgumentParser
 import Backups
 import Encryption
 import Primitives
-import Threads
+import Platform
 
 struct SnapshotCommands: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,6 +1,6 @@
 import AdminProtocol
 import ArgumentParser
-import Threads
+import Platform
 
 struct StatusCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

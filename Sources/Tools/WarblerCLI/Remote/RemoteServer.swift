@@ -1,9 +1,8 @@
 import AdminProtocol
-import Configuration
 import Egress
 import Primitives
 import Synchronization
-import Threads
+import Platform
 
 /// A server that is asked over HTTPS. Its certificate is always checked, and no redirect is followed.
 struct RemoteServer {
@@ -22,7 +21,7 @@ struct RemoteServer {
         var address = text.contains("://") ? text : "https://" + text
         while address.hasSuffix("/") { address.removeLast() }
         guard let url = EgressURL(address), !address.contains("?"),
-            url.isSecure || AddressRange.isLoopback(url.host)
+            url.isSecure || IPAddress.isLoopback(host: url.host)
         else { return nil }
         self.address = address
         self.authorities = authorities
@@ -161,10 +160,8 @@ struct RemoteServer {
             """
         case .unreachable(let why) where why.contains("failedToValidateHostname"):
             "the TLS certificate does not match the host name"
-        case .unreachable(let why): why
-        case .unknownHost, .notAllowed: "the host name cannot be resolved"
         case .timedOut, .stopped: "the server did not respond for 60 seconds"
-        case .tooLarge: "the response is too large"
+        default: failure.description
         }
     }
 }

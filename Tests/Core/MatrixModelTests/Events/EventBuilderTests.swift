@@ -1,5 +1,6 @@
 import Glibc
 import MatrixModel
+import Primitives
 import Testing
 
 @Suite("Building events")

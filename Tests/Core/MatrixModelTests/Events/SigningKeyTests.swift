@@ -1,4 +1,5 @@
 import MatrixModel
+import Primitives
 import Testing
 
 /// The appendices' "Cryptographic Test Vectors". Those for events are of room version 1: their
@@ -147,9 +148,6 @@ struct SigningKeyTests {
     }
 
     private func bytes(_ hex: String) -> [UInt8] {
-        let digits = Array(hex)
-        return stride(from: 0, to: digits.count, by: 2).compactMap {
-            UInt8(String(digits[$0...$0 + 1]), radix: 16)
-        }
+        hexadecimalBytes(hex.utf8, allowsUppercase: true)!
     }
 }

@@ -226,7 +226,10 @@ struct PushRulesEditingTests {
 
     @Test("Every refusal has a sentence")
     func sentences() {
-        #expect("\(PushRuleError.relativeRuleNotFound("x"))" == "before/after rule not found: x")
+        #expect(
+            "\(PushRuleError.relativeRuleNotFound("x"))"
+                == "The push rule given in before or after was not found: x"
+        )
         for error in [
             PushRuleError.notFound, .invalidRuleID, .malformed("a"), .tooManyRules(limit: 5),
         ] {

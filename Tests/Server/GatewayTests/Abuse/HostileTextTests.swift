@@ -1,6 +1,8 @@
-import Gateway
+import Accounts
+import GatewayCore
 import Homeserver
 import MatrixModel
+import Primitives
 import Providers
 import Testing
 
@@ -72,13 +74,13 @@ struct HostileTextTests {
         try await TestServer.run({ $0.secondFactorFor = .nobody }) { server in
             let owner = try await server.user("olga", as: .owner)
             _ = try await server.user("alice")
-            let roles = RoleAdministration(server.gateway, by: UserID(trusted: owner.id))
+            let roles = RoleAdministration(server.accounts, by: UserID(trusted: owner.id))
             let erasure = try await roles.askToErase(person: "alice")
             // A value of 255 bytes passes the length check, and then fails for another reason.
             for count in [255, 256] {
                 let text = String(long.prefix(count))
                 let link = await #expect(throws: MatrixError.self) {
-                    try await AccountAdministration(server.gateway).link("alice", text, "1", true)
+                    try await AccountAdministration(server.accounts).link("alice", text, "1", true)
                 }
                 #expect(link?.code == (count == 255 ? .invalidParam : .tooLarge))
                 let approval = await #expect(throws: MatrixError.self) {
@@ -133,7 +135,7 @@ struct HostileTextTests {
                 .replacing(#""fallback_keys":{"#, with: #""fallback_keys":{"# + fallbacks)
             try await scene.alice.asleep("PUT", "", device).expect(413)
             await #expect(throws: MatrixError.self) {
-                try await AccountAdministration(server.gateway)
+                try await AccountAdministration(server.accounts)
                     .create("carol", password: "horse battery staple", displayName: key)
             }
             for (method, path, body) in requests {

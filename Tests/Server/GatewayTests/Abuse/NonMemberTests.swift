@@ -1,4 +1,3 @@
-import Gateway
 import HTTPService
 import MatrixModel
 import Primitives
@@ -134,7 +133,7 @@ private struct AbandonedRoom {
 @Suite("Users who are not joined to a room")
 struct NonMemberTests {
     /// Every route that can change something and that names a room, in its latest API version.
-    private let routes = Gateway.routes.filter {
+    private let routes = TestServer.routes.filter {
         $0.method != .get && $0.template.contains("{room") && !$0.template.contains("/r0/")
     }
 

@@ -1,9 +1,9 @@
-import Gateway
+import GatewayCore
 import HTTPService
 import MatrixModel
+import Platform
 import Synchronization
 import Testing
-import Threads
 
 /// Every route × every field × every bad value: never a 5xx, never a broken connection, always a
 /// JSON body with `errcode` and `error`, or a page where people read it.
@@ -52,7 +52,7 @@ struct BadInputTests {
     private func attempts(_ samples: SampleRequests) -> [Attempt] {
         var attempts: [Attempt] = []
         let bodies = samples.bodies()
-        for (method, template, _) in Gateway.routes {
+        for (method, template, _) in TestServer.routes {
             let route = (method: method, template: template)
             let prefix = template.hasPrefix("/_matrix/client/") ? 3 : 0
             let short =

@@ -1,4 +1,5 @@
-import Gateway
+import Accounts
+import GatewayCore
 import MatrixModel
 import Testing
 
@@ -8,7 +9,7 @@ struct AccessTests {
     func locked() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let accounts = AccountAdministration(server.gateway)
+            let accounts = AccountAdministration(server.accounts)
             async let waiting = alice.ask("GET", "/sync?timeout=30000")
             _ = try await waiting
             _ = try await accounts.lock("alice", true)
@@ -39,7 +40,7 @@ struct AccessTests {
     @Test("An invitation makes the account that it names, once")
     func invited() async throws {
         try await TestServer.run { server in
-            let accounts = AccountAdministration(server.gateway)
+            let accounts = AccountAdministration(server.accounts)
             let link = try await accounts.invite("carol", isAdministrator: false)
             let text = String(link.drop { $0 != "=" }.dropFirst())
             var browser = Browser(server)
@@ -64,7 +65,7 @@ struct AccessTests {
     func rescued() async throws {
         try await TestServer.run { server in
             let alice = try await server.user("alice")
-            let accounts = AccountAdministration(server.gateway)
+            let accounts = AccountAdministration(server.accounts)
             var links: [String] = []
             for _ in 0..<2 {
                 let link = try #require(try await accounts.rescue("alice"))

@@ -1,5 +1,6 @@
+import Accounts
 import Encryption
-import Gateway
+import GatewayCore
 import Homeserver
 import Keyspace
 import MatrixModel
@@ -230,7 +231,7 @@ struct AccountEndpointTests {
                 #"{"auth":{"type":"m.login.password","user":"alice","password":"secret-alice"}}"#,
                 token: alice.token
             ).expect(200)["login_token"]?.string
-            _ = try await AccountAdministration(server.gateway)
+            _ = try await AccountAdministration(server.accounts)
                 .resetPassword(of: "alice", to: "another-one")
             try await server.ask(
                 "POST",
@@ -260,7 +261,7 @@ struct AccountEndpointTests {
                 .createAccount(account),
                 in: node.map.partition(of: user)
             )
-            let accounts = AccountAdministration(server.gateway)
+            let accounts = AccountAdministration(server.accounts)
             let alice = TestUser(server: server, id: user, token: "")
             var hashes = [old]
             for _ in 0..<2 {

@@ -1,5 +1,5 @@
-import Gateway
 import MatrixModel
+import Primitives
 import Testing
 
 @Suite("My account")

@@ -1,10 +1,11 @@
-import Gateway
+import Accounts
+import GatewayCore
 import Homeserver
 import MatrixModel
+import Platform
 import Reading
 import TestLiterals
 import Testing
-import Threads
 
 @Suite("Administration")
 struct AdministrationTests {
@@ -14,7 +15,7 @@ struct AdministrationTests {
             $0.registration = .closed
             $0.secondFactorFor = .nobody
         } _: { server in
-            let accounts = AccountAdministration(server.gateway)
+            let accounts = AccountAdministration(server.accounts)
             #expect(
                 try await accounts.create(
                     "Alice",

@@ -1,4 +1,4 @@
-import Gateway
+import GatewayCore
 import Homeserver
 import Keyspace
 import MatrixModel

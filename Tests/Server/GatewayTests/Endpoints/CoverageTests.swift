@@ -1,4 +1,3 @@
-import Gateway
 import Glibc
 import HTTPService
 import Testing
@@ -41,7 +40,7 @@ struct CoverageTests {
     func page() throws {
         let (served, missing) = try rows()
         let named = served.flatMap(\.names)
-        let routes = Set(Gateway.routes.map { "\($0.method.name) \($0.template)" })
+        let routes = Set(TestServer.routes.map { "\($0.method.name) \($0.template)" })
         #expect(Set(named).subtracting(routes).sorted() == [])
         #expect(routes.subtracting(named).sorted() == [])
         #expect(Set(named).intersection(missing.flatMap(\.names)).sorted() == [])

@@ -1,5 +1,6 @@
 import Homeserver
 import MatrixModel
+import Primitives
 import Testing
 
 /// Cross-signing keys of a user, real ones.

@@ -1,4 +1,5 @@
-import Gateway
+import ClientAPI
+import GatewayCore
 import Homeserver
 import MatrixModel
 import Testing
@@ -103,7 +104,7 @@ struct DeviceKeyTests {
             let device = try await alice.device
             let since = try #require(try await alice.get("/sync")["next_batch"]?.string)
             async let waiting = alice.get("/sync?since=\(since)&timeout=20000")
-            while server.gateway.waitingSyncs == 0 { await Task.yield() }
+            while server.services.waitingSyncs == 0 { await Task.yield() }
             try await alice.upload(["A", "B"])
             #expect(try await bob.claim(device, of: alice.id) == "\(usual):A")
             try await bob.put(

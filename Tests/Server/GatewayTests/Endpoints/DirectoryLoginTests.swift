@@ -1,9 +1,9 @@
+import Accounts
+import GatewayCore
 import MatrixModel
 import Primitives
 import Providers
 import Testing
-
-import Gateway
 
 /// With a directory that works: `Tests/Integration/tests/test_directory.py`.
 @Suite("Logging in by a directory", .timeLimit(.minutes(5)))

@@ -1,4 +1,4 @@
-import Gateway
+import ChangeFeeds
 import MatrixModel
 import MultiRaft
 import Testing

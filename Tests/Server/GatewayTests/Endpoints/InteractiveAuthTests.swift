@@ -1,4 +1,4 @@
-import Gateway
+import Accounts
 import MatrixModel
 import Testing
 
@@ -41,7 +41,7 @@ struct InteractiveAuthTests {
             #expect(try await alice.get("/devices")["devices"]?.elements?.count == 1)
             try await register(server, "{\(wanted),\(auth(other))}").expect(400, "M_USER_IN_USE")
             // It tells what happened, and lets nobody in anew.
-            _ = try await AccountAdministration(server.gateway)
+            _ = try await AccountAdministration(server.accounts)
                 .resetPassword(of: "alice", to: "another-one")
             try await register(server, request).expect(400, "M_USER_IN_USE")
         }

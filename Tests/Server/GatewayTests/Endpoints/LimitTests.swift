@@ -1,4 +1,5 @@
-import Gateway
+import ChangeFeeds
+import GatewayCore
 import Homeserver
 import MatrixModel
 import MultiRaft

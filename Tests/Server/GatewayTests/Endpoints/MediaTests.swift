@@ -1,4 +1,5 @@
-import Gateway
+import ClientAPI
+import GatewayCore
 import Homeserver
 import Keyspace
 import MatrixModel

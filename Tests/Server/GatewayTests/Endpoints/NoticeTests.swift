@@ -1,4 +1,5 @@
-import Gateway
+import Accounts
+import GatewayCore
 import Homeserver
 import Identity
 import MatrixModel
@@ -212,7 +213,7 @@ struct NoticeTests {
     func speaker() async throws {
         try await run { server in
             var alice = try await server.user("alice")
-            let accounts = AccountAdministration(server.gateway)
+            let accounts = AccountAdministration(server.accounts)
             var reader = try await Reader(alice)
             _ = try await accounts.resetPassword(of: "alice", to: "secret-alice")
             alice = try await login("alice", at: server)
@@ -265,7 +266,7 @@ struct NoticeTests {
             _ = try await reader.next()
             let room = try #require(reader.rooms.first)
             try await RoomAdministration(server.gateway).shred(RoomID(trusted: room))
-            _ = try await AccountAdministration(server.gateway)
+            _ = try await AccountAdministration(server.accounts)
                 .resetPassword(of: "alice", to: "secret-alice")
             reader.user = try await login("alice", at: server)
             _ = try await reader.next()
@@ -284,7 +285,7 @@ struct NoticeTests {
             let view = try await server.gateway.reading.latest([room])
             let known = try view.room(room)
             let key = try #require(known?.keyID)
-            _ = try await AccountAdministration(server.gateway).deactivate("alice", erase: true)
+            _ = try await AccountAdministration(server.accounts).deactivate("alice", erase: true)
             #expect(isDestroyed(key, at: server))
         }
     }

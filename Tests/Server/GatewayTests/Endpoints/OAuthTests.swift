@@ -1,5 +1,6 @@
-import Gateway
+import GatewayCore
 import MatrixModel
+import Primitives
 import Testing
 
 @Suite("OAuth")
@@ -69,7 +70,7 @@ struct OAuthTests {
             ] {
                 #expect(try await server.ask("GET", path).expect(200) == told)
             }
-            let served = Set(Gateway.routes.map(\.template))
+            let served = Set(TestServer.routes.map(\.template))
             for name in [
                 "authorization_endpoint", "token_endpoint", "revocation_endpoint",
                 "registration_endpoint", "jwks_uri",

@@ -1,14 +1,14 @@
-import Gateway
+import GatewayCore
 import Homeserver
 import Identity
 import Keyspace
 import MatrixModel
 import MultiRaft
+import Platform
 import Primitives
 import Projections
 import Reading
 import Testing
-import Threads
 
 @Suite("OpenID tokens")
 struct OpenIDTests {

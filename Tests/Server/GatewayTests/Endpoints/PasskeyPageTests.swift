@@ -1,6 +1,7 @@
-import Gateway
+import GatewayCore
 import Identity
 import MatrixModel
+import Primitives
 import Testing
 
 extension Browser {

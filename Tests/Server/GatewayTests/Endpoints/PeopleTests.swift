@@ -1,6 +1,7 @@
 import Encryption
-import Gateway
+import GatewayCore
 import MatrixModel
+import Primitives
 import Testing
 
 @Suite("Finding people, and what lies beside the server")

@@ -1,5 +1,4 @@
 import Encryption
-import Gateway
 import MatrixModel
 import Testing
 

@@ -1,11 +1,12 @@
-import Gateway
+import Accounts
+import GatewayCore
 import Homeserver
 import MatrixModel
+import Platform
 import Primitives
 import Providers
 import Reading
 import Testing
-import Threads
 
 @Suite("Logging in with an account elsewhere", .timeLimit(.minutes(5)))
 struct ProviderLoginTests: ProviderVisiting {
@@ -25,7 +26,7 @@ struct ProviderLoginTests: ProviderVisiting {
                     let code = try #require(browser.answer("code"))
                     try await app.tokens(for: code).expect(200)
                 }
-                let account = try await AccountAdministration(server.gateway).find("ada")
+                let account = try await AccountAdministration(server.accounts).find("ada")
                 #expect(try !account.hasPassword)
                 for password in ["", "$", "x"] {
                     let login = #"""
@@ -49,7 +50,7 @@ struct ProviderLoginTests: ProviderVisiting {
             }
             try await TestServer.run({ $0.openIDProviders = [settings] }) { server in
                 let app = try await OAuthApp(at: server)
-                let root = RoleAdministration(server.gateway, by: nil)
+                let root = RoleAdministration(server.accounts, by: nil)
                 func role(in groups: JSONValue...) async throws -> Role {
                     var browser = Browser(server)
                     try await browser.open(app.request())
@@ -71,24 +72,25 @@ struct ProviderLoginTests: ProviderVisiting {
                     .setRole(SetRole(fresh, to: row)),
                     in: .control
                 )
-                let ada = RoleAdministration(server.gateway, by: fresh.userID)
+                let ada = RoleAdministration(server.accounts, by: fresh.userID)
                 await #expect(throws: AccessRefusal.self) { _ = try await ada.require(.readUsers) }
                 #expect(try await role(in: "it") == .administrator)
                 try await ada.require(.readUsers)
                 #expect(try await role(in: "it", "audit") == .auditor)
                 #expect(try await role(in: "owner", "IT") == .person)
                 let sam = try await server.user("sam", as: .support)
-                try await RoleAdministration(server.gateway, by: UserID(trusted: sam.id)).patronize(
-                    "ada",
-                    by: .supportUsers,
-                    isNew: false
-                )
+                try await RoleAdministration(server.accounts, by: UserID(trusted: sam.id))
+                    .patronize(
+                        "ada",
+                        by: .supportUsers,
+                        isNew: false
+                    )
                 #expect(try await role(in: "it") == .person)
                 _ = try await root.give(.person, to: "ada")
                 #expect(try await role(in: "it") == .person)
                 _ = try await root.give(nil, to: "ada")
                 #expect(try await role(in: "it") == .administrator)
-                _ = try await AccountAdministration(server.gateway).link(
+                _ = try await AccountAdministration(server.accounts).link(
                     "ada",
                     company.id,
                     "1",
@@ -238,7 +240,7 @@ struct ProviderLoginTests: ProviderVisiting {
                 let settings = company.settings { $0.endsChats = endsChats }
                 try await TestServer.run({ $0.openIDProviders = [settings] }) { server in
                     let alice = try await server.user("alice")
-                    let accounts = AccountAdministration(server.gateway)
+                    let accounts = AccountAdministration(server.accounts)
                     _ = try await accounts.link("alice", "company", "1", true)
                     var browser = Browser(server)
                     try await browser.logIn("alice")

@@ -1,4 +1,5 @@
-import Gateway
+import ChangeFeeds
+import GatewayCore
 import HTTPService
 import Homeserver
 import MatrixModel

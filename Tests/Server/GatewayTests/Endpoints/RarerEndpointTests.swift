@@ -1,4 +1,3 @@
-import Gateway
 import MatrixModel
 import Testing
 
@@ -18,13 +17,13 @@ struct RarerEndpointTests {
 
     @Test("Answers that hold a token or a password are never packed")
     func secrets() {
-        let secret = Gateway.routes.filter(\.answersSecret).map(\.template)
+        let secret = TestServer.routes.filter(\.answersSecret).map(\.template)
         for path in [
             "/login", "/register", "/login/get_token", "/openid/request_token", "/voip/turnServer",
         ] {
             #expect(secret.contains { $0.hasSuffix(path) }, "\(path)")
         }
-        let refreshing = Gateway.routes.filter { $0.template.hasSuffix("/refresh") }
+        let refreshing = TestServer.routes.filter { $0.template.hasSuffix("/refresh") }
         #expect(refreshing.filter(\.answersSecret).count == refreshing.count)
         #expect(!secret.contains { $0.hasSuffix("/sync") || $0.hasSuffix("/keys/query") })
     }

@@ -1,16 +1,16 @@
 import Encryption
-import Gateway
+import GatewayCore
 import Homeserver
 import Identity
 import KeyValue
 import Keyspace
 import MatrixModel
 import MultiRaft
+import Platform
 import Primitives
 import Reading
 import TestLiterals
 import Testing
-import Threads
 
 /// What somebody was given who asked for a refresh token.
 private struct Given: Sendable {

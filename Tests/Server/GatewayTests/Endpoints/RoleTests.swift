@@ -1,4 +1,5 @@
-import Gateway
+import Accounts
+import GatewayCore
 import Homeserver
 import MatrixModel
 import Testing
@@ -7,7 +8,7 @@ extension TestServer {
     /// Makes somebody, and gives them a role on the machine.
     func user(_ name: String, as role: Role) async throws -> TestUser {
         let made = try await user(name)
-        _ = try await RoleAdministration(gateway, by: nil).give(role, to: name)
+        _ = try await RoleAdministration(accounts, by: nil).give(role, to: name)
         return made
     }
 }
@@ -19,11 +20,11 @@ struct RoleTests {
         try await TestServer.run({ $0.secondFactorFor = .nobody }) { server in
             let olga = try await server.user("olga", as: .owner)
             _ = try await server.user("otto", as: .owner)
-            let accounts = AccountAdministration(server.gateway)
+            let accounts = AccountAdministration(server.accounts)
             // Who is locked is no help.
             _ = try await accounts.lock("otto", true)
             await #expect(throws: MatrixError.self) {
-                try await RoleAdministration(server.gateway, by: nil).give(.auditor, to: "olga")
+                try await RoleAdministration(server.accounts, by: nil).give(.auditor, to: "olga")
             }
             await #expect(throws: MatrixError.self) { try await accounts.lock("olga", true) }
             await #expect(throws: MatrixError.self) {
@@ -49,7 +50,7 @@ struct RoleTests {
     @Test("Of two owners who are locked at once on two nodes, one stays")
     func race() async throws {
         try await TestCluster.run { cluster in
-            let accounts = cluster.servers.map { AccountAdministration($0.gateway) }
+            let accounts = cluster.servers.map { AccountAdministration($0.accounts) }
             for name in ["olga", "otto"] {
                 _ = try await accounts[2].create(name, passwordHash: "", isAdministrator: true)
             }
@@ -70,7 +71,7 @@ struct RoleTests {
             _ = try await server.user("sam")
             let login = #"{"type":"m.login.password","user":"sam","password":"secret-sam"}"#
             for role in Role.allCases {
-                _ = try await RoleAdministration(server.gateway, by: nil).give(role, to: "sam")
+                _ = try await RoleAdministration(server.accounts, by: nil).give(role, to: "sam")
                 try await server.ask("POST", "/_matrix/client/v3/login", login)
                     .expect([.person, .bot].contains(role) ? 200 : 403)
             }
@@ -80,7 +81,7 @@ struct RoleTests {
     @Test("In a chat app, an owner deletes nobody else's alias")
     func chatSession() async throws {
         try await TestServer.run({ $0.secondFactorFor = .nobody }) { server in
-            _ = try await AccountAdministration(server.gateway).create(
+            _ = try await AccountAdministration(server.accounts).create(
                 "olga",
                 password: "secret-olga",
                 isAdministrator: true
@@ -103,7 +104,7 @@ struct RoleTests {
             let otto = try await server.user("otto", as: .owner)
             let sam = try await server.user("sam", as: .support)
             _ = try await server.user("alice")
-            let accounts = AccountAdministration(server.gateway)
+            let accounts = AccountAdministration(server.accounts)
             let invitation = try await accounts.invite(
                 "spare",
                 isAdministrator: true,
@@ -117,7 +118,7 @@ struct RoleTests {
                 let fields = ["token": String(link.drop { $0 != "=" }.dropFirst())]
                 try await browser.open(fields, at: "link")
                 browser.page.expect(200)
-                _ = try await RoleAdministration(server.gateway, by: nil).give(
+                _ = try await RoleAdministration(server.accounts, by: nil).give(
                     .administrator,
                     to: name
                 )

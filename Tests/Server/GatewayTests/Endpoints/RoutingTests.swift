@@ -1,7 +1,9 @@
-import Gateway
+import ClientAPI
+import GatewayCore
 import HTTPService
 import MatrixModel
 import Testing
+import WebUI
 
 @Suite("Routing")
 struct RoutingTests {
@@ -10,7 +12,8 @@ struct RoutingTests {
         try await TestServer.run { server in
             var router = Router<HTTPRoute>()
             // Adding a path twice stops the program.
-            server.gateway.addRoutes(to: &router)
+            server.services.addRoutes(to: &router)
+            WebRoutes.add(to: &router, accounts: server.accounts)
             #expect(router.count > 130)
         }
     }
@@ -60,7 +63,7 @@ struct RoutingTests {
     func features() async throws {
         try await TestServer.run { server in
             let told = try await server.ask("GET", "/_matrix/client/versions").expect(200)
-            let routes = Gateway.routes
+            let routes = TestServer.routes
             for (name, template) in Self.features {
                 let isServed = routes.contains {
                     // A profile's fields can be read without being set.

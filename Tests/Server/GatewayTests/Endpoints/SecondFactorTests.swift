@@ -1,10 +1,11 @@
-import Gateway
+import Accounts
+import GatewayCore
 import Identity
 import MatrixModel
+import Platform
 import Primitives
 import TestLiterals
 import Testing
-import Threads
 
 /// An authenticator app that has read the page that a browser shows.
 struct Phone: Sendable {
@@ -192,7 +193,7 @@ struct SecondFactorTests {
     func appPasswordsGo() async throws {
         try await TestServer.run { server in
             _ = try await server.user("alice")
-            let accounts = AccountAdministration(server.gateway)
+            let accounts = AccountAdministration(server.accounts)
             for isRescue in [false, true] {
                 var browser = Browser(server)
                 try await browser.logIn("alice")

@@ -1,4 +1,3 @@
-import Gateway
 import HTTPService
 import Homeserver
 import MatrixModel

@@ -1,4 +1,4 @@
-import Gateway
+import ClientAPI
 import Homeserver
 import Keyspace
 import MatrixModel
@@ -114,7 +114,7 @@ struct ToDeviceTests {
             let (alice, bob) = (try await server.user("alice"), try await server.user("bob"))
             let since = try await sync(bob).next
             async let waiting = bob.get("/sync?since=\(since)&timeout=20000")
-            while server.gateway.waitingSyncs == 0 { await Task.yield() }
+            while server.services.waitingSyncs == 0 { await Task.yield() }
             try await send("now", by: alice, to: bob)
             let events = try await waiting["to_device"]?["events"]?.elements ?? []
             #expect(events.map { $0["sender"]?.string } == [alice.id])

@@ -1,4 +1,6 @@
-import Gateway
+import Accounts
+import AdminAPI
+import GatewayCore
 import HTTPService
 import Homeserver
 import Keyspace
@@ -95,7 +97,7 @@ struct AccountRecoveryTests: ProviderVisiting {
                 try await user.post(path, "{}")
                 try await user.post("/logout/all")
                 _ = try await (tokens, devices)
-                let account = try await AccountAdministration(server.gateway).find(user.id)
+                let account = try await AccountAdministration(server.accounts).find(user.id)
                 #expect(try account.openIDTokens().isEmpty && account.deviceIDs().isEmpty)
             }
         }
@@ -132,9 +134,9 @@ struct AccountRecoveryTests: ProviderVisiting {
                 browser.cookie = ""
                 try await browser.open([:], at: "account")
                 try await visit(company, as: "1", named: "x", &browser, [("groups", ["audit"])])
-                let roles = RoleAdministration(server.gateway, by: nil)
+                let roles = RoleAdministration(server.accounts, by: nil)
                 #expect(try await roles.holder(named: "alice").role == .auditor)
-                let accounts = AccountAdministration(server.gateway)
+                let accounts = AccountAdministration(server.accounts)
                 await #expect(throws: MatrixError.self, "a mistyped subject unlinks nothing") {
                     try await accounts.link("alice", company.id, "2", false)
                 }
@@ -145,7 +147,7 @@ struct AccountRecoveryTests: ProviderVisiting {
     }
 
     private func perform(_ action: RecoveryAction, on account: inout Account) async throws {
-        let administration = AccountAdministration(account.user.server.gateway)
+        let administration = AccountAdministration(account.user.server.accounts)
         switch action {
         case .passwordChangeByAPI, .passwordChangeByAPIWithOptOut:
             let option = action == .passwordChangeByAPI ? "" : #","logout_devices":false"#
@@ -269,7 +271,12 @@ struct AccountRecoveryTests: ProviderVisiting {
         let server = account.user.server
         try await account.browser.logIn("alice")
         try await visit(company, as: "intruder", named: "x", &account.browser, links: true)
-        _ = try await AccountAdministration(server.gateway).link("alice", company.id, "owner", true)
+        _ = try await AccountAdministration(server.accounts).link(
+            "alice",
+            company.id,
+            "owner",
+            true
+        )
         let links: [(Credential, String)] = [
             (.userLink, "intruder"), (.administratorLink, "owner"),
         ]
@@ -302,7 +309,7 @@ struct AccountRecoveryTests: ProviderVisiting {
         let code = phone.code()
         try await account.browser.send(["do": "setAuthenticator", "code": code], to: "account")
         // A second factor cannot be tried without a password, so these checks read the account.
-        let factors = { try await AccountAdministration(server.gateway).find("alice").factors() }
+        let factors = { try await AccountAdministration(server.accounts).find("alice").factors() }
         account.works[.authenticator] = { try await factors().authenticator != nil }
         account.works[.passkey] = { try await !factors().passkeys.isEmpty }
         account.works[.recoveryCodes] = { try await !factors().recoveryCodes.isEmpty }
@@ -324,8 +331,8 @@ struct AccountRecoveryTests: ProviderVisiting {
         with phone: Phone
     ) async throws -> HTTPServer {
         let server = account.user.server
-        _ = try await RoleAdministration(server.gateway, by: nil).give(.administrator, to: "alice")
-        let invitation = try await AccountAdministration(server.gateway)
+        _ = try await RoleAdministration(server.accounts, by: nil).give(.administrator, to: "alice")
+        let invitation = try await AccountAdministration(server.accounts)
             .invite("accomplice", isAdministrator: false, by: UserID(trusted: account.user.id))
         account.works[.invitationLink] = {
             var browser = Browser(server)
@@ -348,7 +355,7 @@ struct AccountRecoveryTests: ProviderVisiting {
         ]
         let granted = try await server.ask("POST", pages + "token", form(fields)).expect(200)
         var router = Router<HTTPRoute>()
-        DeskCommands(server.gateway) { _, user, _, _ in user.raw }.add(to: &router)
+        DeskCommands(server.accounts) { _, user, _, _ in user.raw }.add(to: &router)
         let http = try HTTPServer(
             listeners: [HTTPListener(host: "127.0.0.1", port: 0)],
             router: router,

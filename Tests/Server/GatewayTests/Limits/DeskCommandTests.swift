@@ -1,16 +1,17 @@
-import Gateway
+import Accounts
+import AdminAPI
 import HTTPService
 import Logging
 import MatrixModel
+import Platform
 import Testing
-import Threads
 
 @Suite("Commands from afar")
 struct DeskCommandTests {
     private let prefix = "/_matrix/client/unstable/warbler/"
 
     private func logIn(_ name: String, at server: TestServer) async throws -> String {
-        _ = try await AccountAdministration(server.gateway)
+        _ = try await AccountAdministration(server.accounts)
             .create(name, password: "secret-\(name)", displayName: nil, isAdministrator: true)
         let codes = try await server.ask("POST", prefix + "device", "client_id=warbler").expect(200)
         var browser = Browser(server)
@@ -38,7 +39,7 @@ struct DeskCommandTests {
             )
             let (began, goOn) = (AsyncStream.makeStream(of: Void.self), Semaphore())
             var router = Router<HTTPRoute>()
-            DeskCommands(server.gateway) { request, user, _, progress in
+            DeskCommands(server.accounts) { request, user, _, progress in
                 guard request.elementsEqual("slow".utf8) else { return user.raw }
                 progress("half")
                 began.continuation.yield()

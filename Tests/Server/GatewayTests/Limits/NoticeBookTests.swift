@@ -1,4 +1,4 @@
-import Gateway
+import Accounts
 import Primitives
 import Testing
 

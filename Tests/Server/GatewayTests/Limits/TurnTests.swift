@@ -1,8 +1,8 @@
-import Gateway
+import GatewayCore
 import MatrixModel
+import Platform
 import Synchronization
 import Testing
-import Threads
 
 @Suite("Turns")
 struct TurnTests {

@@ -1,10 +1,10 @@
-import Gateway
+import GatewayCore
 import HTTPService
 import Homeserver
 import MatrixModel
+import Platform
 import Primitives
 import Testing
-import Threads
 
 @Suite("Whom a list keeps out")
 struct ListRefusalTests {
@@ -19,7 +19,7 @@ struct ListRefusalTests {
         let change = ChangeList(
             scope,
             .deny,
-            Networks([Network(address: 0xFFFF_7F00_0009)]),
+            Networks([IPNetwork(address: IPAddress(number: 0xFFFF_7F00_0009))]),
             by: nil
         )
         _ = try await server.gateway.perform(.changeList(change), in: .control)
@@ -36,7 +36,7 @@ struct ListRefusalTests {
             let clients = WorkerPool(threads: 64)
             defer { clients.stop() }
             await withTaskGroup(of: Void.self) { group in
-                for (method, template, _) in Gateway.routes where !template.contains("/r0/") {
+                for (method, template, _) in TestServer.routes where !template.contains("/r0/") {
                     group.addTask {
                         let path = template.filter { !"{}".contains($0) }
                         let answer: TestResponse? = await withCheckedContinuation { continuation in

@@ -1,10 +1,11 @@
-import Gateway
+import Accounts
+import GatewayCore
 import HTTPService
 import MatrixModel
+import Platform
 import Primitives
 import Providers
 import Testing
-import Threads
 
 /// People and a room of their own for one request, so that no request spoils another's ground.
 struct Scene: Sendable {
@@ -129,7 +130,7 @@ enum ReadyRequests {
             )
         },
         "POST /warbler/link": { scene in
-            let accounts = AccountAdministration(scene.server.gateway)
+            let accounts = AccountAdministration(scene.server.accounts)
             let link = try await accounts.invite("dave\(scene.number)", isAdministrator: false)
             var browser = Browser(scene.server)
             let text = String(link.drop { $0 != "=" }.dropFirst())
@@ -141,7 +142,7 @@ enum ReadyRequests {
         },
         "POST /warbler/logout/{provider}": { scene in
             let provider = scene.server.gateway.settings.openIDProviders[0]
-            let accounts = AccountAdministration(scene.server.gateway)
+            let accounts = AccountAdministration(scene.server.accounts)
             let subject = "s\(scene.number)"
             _ = try await accounts.link("alice\(scene.number)", provider.id, subject, true)
             let token = IdentityProvider.logoutToken(

@@ -1,4 +1,4 @@
-import Gateway
+import GatewayCore
 import HTTPService
 import MatrixModel
 import MultiRaft
@@ -33,7 +33,7 @@ struct RefusingCoreTests {
     private func attempts(_ server: TestServer) async throws -> [Attempt] {
         var attempts: [Attempt] = []
         var unused = Set(ReadyRequests.all.keys)
-        for (number, route) in Gateway.routes.enumerated() where route.method != .get {
+        for (number, route) in TestServer.routes.enumerated() where route.method != .get {
             let name = "\(route.method.name) \(short(route.template))"
             guard let make = ReadyRequests.all[name] else {
                 Issue.record("no request is prepared for \(route.method.name) \(route.template)")

@@ -1,4 +1,3 @@
-import Gateway
 import MatrixModel
 import Testing
 

@@ -1,6 +1,7 @@
 import HTTPService
 import Logging
 import MatrixModel
+import Primitives
 import Providers
 import Synchronization
 import Testing

@@ -1,7 +1,7 @@
 import MatrixModel
 import Primitives
 import Testing
-import Threads
+import Platform
 
 /// Helpers for test suites that send a browser to an `IdentityProvider` and back.
 protocol ProviderVisiting {}

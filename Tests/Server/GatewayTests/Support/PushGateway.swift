@@ -1,10 +1,11 @@
 import Egress
-import Gateway
+import GatewayCore
 import HTTPService
 import Logging
 import MatrixModel
 import MultiRaft
 import Partitions
+import Primitives
 import Pushing
 import Reading
 import Synchronization
@@ -113,7 +114,7 @@ extension TestServer {
     ) -> PushService {
         var egress = EgressClient.Settings()
         egress.timeoutMilliseconds = 60_000
-        egress.isAllowedInside = { $0 == EgressAddress("127.0.0.1") }
+        egress.isAllowedInside = { $0 == IPAddress("127.0.0.1") }
         let (node, gateway) = (node, gateway)
         return PushService(
             settings,

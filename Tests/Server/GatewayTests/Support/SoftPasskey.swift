@@ -1,5 +1,6 @@
 import Encryption
 import MatrixModel
+import Primitives
 import Testing
 
 /// A security key without a case, and the browser in front of it. Both can be told to do wrong, and sign that.

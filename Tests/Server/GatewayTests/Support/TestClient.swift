@@ -1,3 +1,4 @@
+import CNIOLinux
 import Glibc
 
 struct ClientError: Error {

@@ -1,5 +1,5 @@
 import Encryption
-import Gateway
+import GatewayCore
 import Homeserver
 import KeyValue
 import Keyspace

@@ -1,3 +1,4 @@
+import CNIOLinux
 import Glibc
 
 /// A kept-alive HTTP/1.1 connection, blocking. Not safe for two threads at once.

@@ -1,7 +1,10 @@
+import Accounts
 import Blobs
+import ChangeFeeds
+import ClientAPI
 import Encryption
 import Foundation
-import Gateway
+import GatewayCore
 import HTTPService
 import Homeserver
 import KeyValue
@@ -12,18 +15,24 @@ import Media
 import MessageLog
 import MultiRaft
 import Partitions
+import Platform
 import Primitives
 import Projections
 import Reading
 import Synchronization
 import Testing
-import Threads
+import WebUI
 
 /// A whole server in this process: a node on in-memory stores, its gateway, and HTTP on loopback.
 final class TestServer: Sendable {
     static let name = "test.example"
 
+    /// The routes of the Client-Server API and the web interface.
+    static let routes = ClientServices.endpoints.routes + WebRoutes.endpoints.routes
+
     let gateway: Gateway
+    let accounts: AccountService
+    let services: ClientServices
     let port: Int
     /// Failures the server called its own.
     let troubles: Troubles
@@ -148,17 +157,22 @@ final class TestServer: Sendable {
             node: GatewayNode(node),
             pool: pool,
             reading: reading,
+            report: { troubles.add("\($1): \($0)") }
+        )
+        self.accounts = AccountService(gateway)
+        services = ClientServices(
+            self.accounts,
             media: MediaLibrary(
                 try BlobFolder(files),
                 Thumbnailer(
                     in: try BlobFolder(files + "/thumbnails"),
                     under: SecretKey(drawnBy: randomBytes)
                 )
-            ),
-            report: { troubles.add("\($1): \($0)") }
+            )
         )
         var router = Router<HTTPRoute>()
-        gateway.addRoutes(to: &router)
+        services.addRoutes(to: &router)
+        WebRoutes.add(to: &router, accounts: self.accounts)
         var logger = Logger(label: "test")
         logger.logLevel = .error
         http = try HTTPServer(
@@ -170,9 +184,12 @@ final class TestServer: Sendable {
     }
 
     func stop() async {
-        gateway.releaseLongPolls()
+        services.releaseLongPolls()
         await http.stop(withinMilliseconds: 500)
-        gateway.stop()
+        gateway.stop {
+            accounts.stop()
+            services.stop()
+        }
         node.stop()
         client.stop()
         try? FileManager.default.removeItem(atPath: files)

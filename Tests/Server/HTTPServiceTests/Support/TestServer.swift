@@ -1,5 +1,6 @@
 import Dispatch
 import Logging
+import Primitives
 import Synchronization
 
 import HTTPService

@@ -1,0 +1,144 @@
+/// Base64 as Matrix writes it: without padding (appendices, "Unpadded Base64"), in the standard
+/// or the URL-safe alphabet (RFC 4648 sections 4 and 5).
+package enum Base64 {
+    private static let letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+    private static let standard = Array("\(letters)+/".utf8)
+    private static let urlSafe = Array("\(letters)-_".utf8)
+
+    /// Length of the encoding of `count` bytes.
+    package static func encodedCount(_ count: Int) -> Int { (count * 4 + 2) / 3 }
+
+    /// As others than Matrix want it.
+    package static func padded(_ bytes: some Collection<UInt8>) -> String {
+        let text = encode(bytes)
+        return text + String(repeating: "=", count: (4 - text.utf8.count % 4) % 4)
+    }
+
+    package static func encode(
+        _ bytes: some Collection<UInt8>,
+        urlSafe isURLSafe: Bool = false
+    )
+        -> String
+    {
+        side(by: bytes) { bytes in
+            String(unsafeUninitializedCapacity: encodedCount(bytes.count)) {
+                write(bytes, isURLSafe, to: $0)
+            }
+        }
+    }
+
+    package static func encode(
+        _ bytes: some Collection<UInt8>,
+        urlSafe isURLSafe: Bool = false,
+        into output: inout [UInt8]
+    ) {
+        output += side(by: bytes) { bytes in
+            [UInt8](unsafeUninitializedCapacity: encodedCount(bytes.count)) {
+                $1 = write(bytes, isURLSafe, to: $0)
+            }
+        }
+    }
+
+    /// Any bytes as they lie side by side: a stream token is read and written with each sync, and a call for each
+    /// of its bytes took longer than all else that is done to it.
+    private static func side<Result>(
+        by bytes: some Collection<UInt8>,
+        _ body: (UnsafeBufferPointer<UInt8>) -> Result
+    ) -> Result {
+        bytes.withContiguousStorageIfAvailable(body)
+            ?? Array(bytes).withUnsafeBufferPointer(body)
+    }
+
+    private static func write(
+        _ bytes: UnsafeBufferPointer<UInt8>,
+        _ isURLSafe: Bool,
+        to output: UnsafeMutableBufferPointer<UInt8>
+    ) -> Int {
+        (isURLSafe ? urlSafe : standard).withUnsafeBufferPointer { alphabet in
+            var count = 0
+            var bits: UInt32 = 0
+            var pending: UInt32 = 0
+            for byte in bytes {
+                bits = bits << 8 | UInt32(byte)
+                pending += 8
+                while pending >= 6 {
+                    pending -= 6
+                    output[count] = alphabet[Int(bits >> pending & 63)]
+                    count += 1
+                }
+            }
+            if pending > 0 {
+                output[count] = alphabet[Int(bits << (6 - pending) & 63)]
+                count += 1
+            }
+            return count
+        }
+    }
+
+    /// Nil for a byte outside the alphabet or an impossible length. Padding may be there or not;
+    /// leftover bits of the last character may be anything (the specification's own seed has
+    /// some).
+    package static func decode(
+        _ text: some Collection<UInt8>,
+        urlSafe isURLSafe: Bool = false
+    ) -> [UInt8]? {
+        side(by: text) { read($0, isURLSafe) }
+    }
+
+    private static func read(_ text: UnsafeBufferPointer<UInt8>, _ isURLSafe: Bool) -> [UInt8]? {
+        var output: [UInt8] = []
+        // One allocation, so that decoding a secret leaves no copy in a discarded buffer.
+        output.reserveCapacity(text.count * 3 / 4)
+        var bits: UInt32 = 0
+        var pending = 0
+        var count = 0
+        var padding = 0
+        for byte in text {
+            if byte == UInt8(ascii: "=") {
+                padding += 1
+                continue
+            }
+            guard padding == 0, let value = sextet(byte, isURLSafe) else { return nil }
+            bits = bits << 6 | value
+            count += 1
+            pending += 6
+            if pending >= 8 {
+                pending -= 8
+                output.append(UInt8(truncatingIfNeeded: bits >> UInt32(pending)))
+            }
+        }
+        guard count % 4 != 1, padding == 0 || (count + padding) % 4 == 0 && padding <= 2 else {
+            return nil
+        }
+        return output
+    }
+
+    package static func decode(_ text: String, urlSafe isURLSafe: Bool = false) -> [UInt8]? {
+        decode(text.utf8, urlSafe: isURLSafe)
+    }
+
+    /// Decodes only what `encode` produces with the standard alphabet, as PHC strings require.
+    /// Returns nil for padding and for trailing bits that are not zero.
+    package static func decodeCanonical(_ text: some StringProtocol) -> [UInt8]? {
+        decode(text.utf8).flatMap { encode($0).utf8.elementsEqual(text.utf8) ? $0 : nil }
+    }
+
+    /// True for the 43 characters of a 32-byte hash in the URL-safe alphabet.
+    package static func isHash(_ text: some Collection<UInt8>) -> Bool {
+        side(by: text) { $0.count == 43 && $0.allSatisfy { sextet($0, true) != nil } }
+    }
+
+    @inline(__always)
+    private static func sextet(_ byte: UInt8, _ isURLSafe: Bool) -> UInt32? {
+        switch byte {
+        case UInt8(ascii: "A")...UInt8(ascii: "Z"): UInt32(byte &- UInt8(ascii: "A"))
+        case UInt8(ascii: "a")...UInt8(ascii: "z"): UInt32(byte &- UInt8(ascii: "a") &+ 26)
+        case UInt8(ascii: "0")...UInt8(ascii: "9"): UInt32(byte &- UInt8(ascii: "0") &+ 52)
+        case UInt8(ascii: "+") where !isURLSafe: 62
+        case UInt8(ascii: "/") where !isURLSafe: 63
+        case UInt8(ascii: "-") where isURLSafe: 62
+        case UInt8(ascii: "_") where isURLSafe: 63
+        default: nil
+        }
+    }
+}

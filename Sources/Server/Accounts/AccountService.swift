@@ -1,0 +1,47 @@
+package import GatewayCore
+package import Identity
+package import Providers
+import Reading
+import Synchronization
+
+/// The state that account operations share: the password hasher, the identity providers, the keys
+/// of the login flows, and the queue of server notices.
+package final class AccountService: Sendable {
+    package let gateway: Gateway
+    package let passwords: PasswordHasher
+    package let providers: OpenIDClients
+    /// Nil if no LDAP server is configured.
+    package let directory: LDAPDirectory?
+    package let interactive: InteractiveSessions
+    package let oauth: OAuthService
+    package let deviceGrant: DeviceGrant
+    let networks: NetworkNames
+    let notices: Mutex<NoticeBook<NoticeLetter>>
+
+    /// Starts the threads that hash passwords and call providers.
+    package init(_ gateway: Gateway) {
+        self.gateway = gateway
+        let (settings, node, reading) = (gateway.settings, gateway.node, gateway.reading)
+        interactive = InteractiveSessions(key: node.tokenKey)
+        deviceGrant = DeviceGrant(key: node.tokenKey, incarnation: reading.settings.incarnation)
+        oauth = OAuthService(key: node.tokenKey, incarnation: reading.settings.incarnation)
+        providers = OpenIDClients(settings.openIDProviders, time: node.now)
+        directory = settings.directory.map { LDAPDirectory($0) }
+        networks = NetworkNames(key: node.tokenKey)
+        notices = Mutex(NoticeBook(interval: settings.noticesApartMilliseconds))
+        passwords = PasswordHasher(
+            threads: settings.passwordThreads,
+            waitingMax: settings.passwordWaitingMax,
+            cost: settings.passwordCost,
+            pepper: node.pepper,
+            random: node.random
+        )
+    }
+
+    /// Stops the service's threads. Call it from the closure of `Gateway.stop`.
+    package func stop() {
+        passwords.stop()
+        providers.stop()
+        directory?.stop()
+    }
+}

@@ -1,0 +1,149 @@
+package import GatewayCore
+import Homeserver
+import Identity
+import Keyspace
+package import MatrixModel
+package import Reading
+
+/// What the operator does to accounts, past registration and its limits, on the road that every
+/// request takes: commands are repeated under their IDs, and reads wait for the barrier.
+package struct AccountAdministration: Sendable {
+    package let accounts: AccountService
+    package var gateway: Gateway { accounts.gateway }
+
+    package init(_ accounts: AccountService) { self.accounts = accounts }
+
+    /// A new account; returns its user ID.
+    /// - Parameter name: a local part or a whole user ID of this server.
+    package func create(
+        _ name: String,
+        password: String,
+        displayName: String? = nil,
+        isAdministrator: Bool = false
+    ) async throws -> UserID {
+        _ = try userID(name)
+        try gateway.settings.checkNewPassword(password)
+        return try await create(
+            name,
+            passwordHash: accounts.passwords.hash(password, from: "the operator"),
+            displayName: displayName,
+            isAdministrator: isAdministrator
+        )
+    }
+
+    /// The same with a hash; what is none lets nobody in.
+    package func create(
+        _ name: String,
+        passwordHash hash: String,
+        displayName: String? = nil,
+        isAdministrator: Bool = false
+    ) async throws -> UserID {
+        let user = try userID(name)
+        try gateway.settings.checkProfile(displayName: displayName)
+        let partition = gateway.node.map.partition(of: user)
+        _ = try await gateway.perform(
+            .createAccount(
+                CreateAccount(
+                    userID: user,
+                    passwordHash: hash,
+                    isAdministrator: isAdministrator,
+                    device: nil
+                )
+            ),
+            in: partition
+        )
+        if let displayName {
+            _ = try await gateway.perform(
+                .setProfile(SetProfile(userID: user, displayName: displayName, avatarURL: nil)),
+                in: partition
+            )
+        }
+        return user
+    }
+
+    /// Sets a password and revokes the account's other credentials. Returns the user ID.
+    package func resetPassword(of name: String, to password: String) async throws -> UserID {
+        let account = try await find(name)
+        try gateway.settings.checkNewPassword(password)
+        let isInUse = try !account.deviceIDs().isEmpty
+        let hash = try await accounts.passwords.hash(password, from: "the operator")
+        try await resetCredentials(of: account, passwordHash: hash)
+        if isInUse { accounts.tell(account.userID, .passwordSet) }
+        return account.userID
+    }
+
+    /// Replaces the password and revokes everything else that an intruder could have obtained or
+    /// added, including second factors and the provider links that the user added.
+    func resetCredentials(of account: AccountView, passwordHash: String) async throws {
+        let user = account.userID
+        let revocation = RevokeCredentials(
+            userID: user,
+            passwordHash: passwordHash,
+            resetsFactors: true
+        )
+        _ = try await gateway.perform(
+            .revokeCredentials(revocation),
+            in: gateway.node.map.partition(of: user)
+        )
+        // A role that a provider's groups granted ends with the last link to that provider. Roles are
+        // stored in another partition, so this step is separate; a repeated command completes it.
+        let provider = try await gateway.holder(user).row.provider
+        let links = try await find(user.raw).factors().identities
+        if !provider.isEmpty, !links.contains(where: { $0.provider == provider }) {
+            try await gateway.follow(provider, giving: nil, to: user)
+        }
+    }
+
+    /// Ends an account; with `erase` its key is destroyed and everything it sealed is gone. Returns
+    /// the user ID.
+    package func deactivate(_ name: String, erase: Bool) async throws -> UserID {
+        let account = try await find(name)
+        try await gateway.keepingAnOwner(without: account.userID) {
+            _ = try await gateway.perform(
+                .deactivateAccount(DeactivateAccount(userID: account.userID, erase: erase)),
+                in: gateway.node.map.partition(of: account.userID)
+            )
+        }
+        if erase { try await gateway.erase(account) }
+        return account.userID
+    }
+
+    package func find(_ name: String) async throws -> AccountView {
+        let user = try userID(name)
+        guard let account = try await gateway.account(user) else {
+            throw MatrixError.notFound("User \(user) does not exist.")
+        }
+        return account
+    }
+
+    /// Every account of the server, by user ID.
+    package func list() async throws -> [AccountView] {
+        try await gateway.reading.latestOfAll().accounts()
+    }
+
+    /// A local part, in whatever letters, or a whole user ID of this server.
+    package func userID(_ name: String) throws(MatrixError) -> UserID {
+        let server = gateway.settings.serverName
+        if name.hasPrefix("@") {
+            guard let user = UserID(name), user.serverName == server else {
+                throw .invalidParam("\(name) is not a valid user ID on \(server).")
+            }
+            guard !user.isSpeaker else {
+                throw .forbidden(
+                    "This account is reserved for server notices and cannot be managed."
+                )
+            }
+            return user
+        }
+        guard let user = UserID(new: name.lowercased(), on: ServerName(trusted: server)) else {
+            throw MatrixError(
+                .invalidUsername,
+                """
+                \(name) is not a valid user name. Use only a-z, 0-9 and the characters . _ = - / \
+                +
+                """
+            )
+        }
+        return user
+    }
+}

@@ -1,0 +1,46 @@
+import Encryption
+package import GatewayCore
+import Homeserver
+package import MatrixModel
+
+extension Call {
+    package static func isEqual(_ given: String, _ expected: String) -> Bool {
+        // Hashed first, so that the comparison takes as long for every length.
+        Cipher.constantTimeEquals(
+            Cipher.sha256(Array(given.utf8)),
+            Cipher.sha256(Array(expected.utf8))
+        )
+    }
+
+    /// The ID of an account to be. Capital letters are made small.
+    package func newUser(_ localpart: String) throws(MatrixError) -> UserID {
+        try admit(.person)
+        let server = ServerName(trusted: settings.serverName)
+        guard let user = UserID(new: localpart.lowercased(), on: server) else {
+            throw MatrixError(
+                .invalidUsername,
+                "A username may contain only the characters a-z, 0-9 and . _ = - / +"
+            )
+        }
+        return user
+    }
+}
+
+extension GatewaySettings {
+    /// Throws `M_INVALID_PARAM` if a display name or an avatar URL exceeds its size limit.
+    package func checkProfile(
+        displayName: String? = nil,
+        avatarURL: String? = nil
+    ) throws(MatrixError) {
+        guard displayName?.utf8.count ?? 0 <= limits.displayNameBytes else {
+            throw .invalidParam(
+                "A display name must not be longer than \(limits.displayNameBytes) bytes"
+            )
+        }
+        guard avatarURL?.utf8.count ?? 0 <= limits.avatarURLBytes else {
+            throw .invalidParam(
+                "An avatar URL must not be longer than \(limits.avatarURLBytes) bytes"
+            )
+        }
+    }
+}

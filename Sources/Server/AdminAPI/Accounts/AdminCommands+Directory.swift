@@ -1,0 +1,52 @@
+import AdminProtocol
+import MatrixModel
+import NodeRuntime
+import Providers
+
+/// People whom an organisation's directory knows.
+extension AdminCommands {
+    /// Asks the directory for everybody. `isConfirmed`: whoever it lets in no more is locked, however many they are.
+    func callRoll(isConfirmed: Bool) throws(AdminFailure) -> AdminValue {
+        guard let directory else {
+            throw AdminFailure(
+                code: "M_NOT_FOUND",
+                message: "LDAP is not configured. Set `ldap.uris` in the configuration."
+            )
+        }
+        do {
+            let roll = try directory.callRoll()
+            if isConfirmed { try directory.act(on: roll, isConfirmed: true) }
+            return [
+                "users": .integer(Int64(roll.total)),
+                "missing": .array(roll.missing.map { .string($0.raw) }),
+                "reappeared": .array(roll.returned.map { .string($0.raw) }),
+                "state": .string(
+                    isConfirmed
+                        ? "missing users were locked" : directory.trouble?.text ?? "ok"
+                ),
+            ]
+        } catch let failure as LDAPFailure {
+            throw AdminFailure(code: "E-LDAP-UNREACHABLE", message: "\(failure)")
+        } catch {
+            throw AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\(error)")
+        }
+    }
+}
+
+extension DirectoryWatch {
+    /// What `status` and `cluster status` say of the directory.
+    var line: [AdminValue.Member] { [.init("ldap", .string(trouble?.text ?? "ok"))] }
+}
+
+extension DirectoryWatch.Trouble {
+    var text: String {
+        switch self {
+        case .failed(let reason): reason
+        case .suspicious(let missing, let total):
+            """
+            \(missing) of \(total) users are missing from LDAP. These accounts will not be locked \
+            until you run `warbler ldap confirm`.
+            """
+        }
+    }
+}

@@ -1,0 +1,100 @@
+import AdminProtocol
+import BackupService
+import Backups
+import Encryption
+import Glibc
+import KeyFiles
+import MultiRaft
+import NodeRuntime
+import Primitives
+import Platform
+
+/// Snapshots of the whole cluster (architecture 2.8).
+extension AdminCommands {
+    /// What a recovery file says of the cluster.
+    func showSigner() throws(AdminFailure) -> AdminValue {
+        try reading {
+            [
+                "server_name": .string(node.serverName),
+                "signer": .string(hexadecimal(try source.signer.publicKey.bytes)),
+            ]
+        }
+    }
+
+    /// Writes everything up to now into one file that only a recovery key opens.
+    func exportSnapshot(
+        _ request: AdminRequest,
+        _ progress: (AdminValue) -> Void
+    ) throws(AdminFailure) -> AdminValue {
+        let path = try request.text("file")
+        let recipient = try recipient(in: request)
+        guard path.hasPrefix("/") else {
+            throw AdminFailure(
+                code: "E-ADMIN-ARGUMENT",
+                message: "The snapshot file must be an absolute path."
+            )
+        }
+        guard access(path, F_OK) != 0 else {
+            throw AdminFailure(
+                code: "E-SNAPSHOT-WRITE",
+                message: "Cannot write the snapshot: \(path) already exists. Choose another "
+                    + "file name."
+            )
+        }
+        do {
+            var cut = try node.cutLogs()
+            if let moment = request.arguments["to"]?.string {
+                guard let time = parseUTC(moment) else {
+                    throw AdminFailure(
+                        code: "E-RESTORE-TIME",
+                        message: "Invalid time \(moment). Specify a time in UTC, such as "
+                            + "\(utc(cut.clock))."
+                    )
+                }
+                let end = HybridTimestamp(time.adding(milliseconds: 999), counter: .max)
+                guard end >= (try source.beginning()) else {
+                    throw AdminFailure(
+                        code: "E-RESTORE-TIME",
+                        message: "The server did not exist yet at \(moment). Specify a later "
+                            + "time."
+                    )
+                }
+                cut = try cut.ending(at: end)
+            }
+            let manifest = try source.manifest(at: cut.clock)
+            var archive = try ArchiveWriter(path, for: recipient, signedBy: source.signer)
+            try archive.write(SnapshotItem.manifest(manifest).encoded)
+            try source.writeKeys(1..<manifest.nextKeyID, into: &archive)
+            let whole = max(cut.records, 1)
+            var told = WallTime.now
+            let written = try source.write(cut, behind: [:], into: &archive) { count in
+                guard WallTime.now > told.adding(milliseconds: 1_000) else { return }
+                told = WallTime.now
+                progress(["percent": .integer(Int64(count * 100 / whole))])
+            }
+            let lacking = try source.writeMedia(into: &archive)
+            let size = archive.count
+            try archive.finish(
+                SnapshotItem.end(records: written.records, clock: manifest.clock).encoded
+            )
+            return [
+                "file": .string(path), "timestamp": .integer(Int64(manifest.clock.milliseconds)),
+                "entries": .integer(Int64(written.records)), "size_bytes": .integer(Int64(size)),
+                "recovery_key_fingerprint": .string(recipient.fingerprint.description),
+                "missing_files": lacking == 0 ? .null : .integer(Int64(lacking)),
+            ]
+        } catch { throw AdminFailure.backup(error) }
+    }
+
+    func recipient(in request: AdminRequest) throws(AdminFailure) -> RecoveryRecipient {
+        let key = try request.text("recipient")
+        guard let bytes = hexadecimalBytes(key), let recipient = try? RecoveryRecipient(bytes)
+        else {
+            throw AdminFailure(
+                code: "E-ADMIN-ARGUMENT",
+                message: "The `recipient` argument is not the public key of a recovery key."
+            )
+        }
+        return recipient
+    }
+}

@@ -1,0 +1,285 @@
+import AdminProtocol
+import Encryption
+import Glibc
+import Homeserver
+import KeyFiles
+import MultiRaft
+import NodeRuntime
+import Partitions
+import PeerLinks
+import Primitives
+import Platform
+
+/// Nodes that come and go.
+extension AdminCommands {
+    /// Long enough to set up a machine and to come back from lunch.
+    private static var tokenLifetime: UInt64 { 24 * 3_600 * 1_000 }
+    /// A drain that takes longer goes on by itself.
+    private static var drainSeconds: UInt64 { 60 }
+    private static var transferSeconds: UInt64 { 20 }
+
+    private var view: ClusterView { ClusterView(node: node, links: cluster) }
+
+    private func change(_ node: NodeID, _ change: ChangeNode.Change) throws(AdminFailure) {
+        _ = try submit(.changeNode(ChangeNode(node, change)), to: .control)
+    }
+
+    // MARK: Joining
+
+    func addNode(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+        let name = try request.text("name")
+        let this = try listen(request)
+        guard let address = this.peer.address else {
+            throw AdminFailure(
+                code: "E-CLUSTER-ADDRESS",
+                message: "This node has no cluster address. Specify one with --address."
+            )
+        }
+        let secret = Entropy.bytes(JoinRequest.secretCount)
+        let token = JoinToken(
+            hash: Cipher.sha256(secret),
+            expiresAt: WallTime.now.adding(milliseconds: Self.tokenLifetime)
+        )
+        _ = try submit(.setJoinToken(SetJoinToken(name: name, token: token)), to: .control)
+        let line = JoinLine(host: this.peer.key, secret: secret, address: address)
+        return [
+            "name": .string(name),
+            "token": .string(line.description),
+            "expires_at": .integer(Int64(clamping: token.expiresAt.milliseconds)),
+        ]
+    }
+
+    /// Has this node listen for others, as the first thing that makes a cluster of it.
+    private func listen(_ request: AdminRequest) throws(AdminFailure) -> NamedPeer {
+        let given = try givenAddress(request)
+        if given == nil, let own = cluster.own, try isKnownToAll(own) { return own }
+        let known = given?.host ?? cluster.own?.peer.address?.host
+        let host = if let known { known } else { try onlyAddress() }
+        let this: NamedPeer
+        do {
+            this = try cluster.open(name: machineName, host: host, port: given?.port)
+        } catch {
+            let failure = StartFailure(error)
+            throw AdminFailure(code: failure.code, message: failure.message)
+        }
+        // The others find this node by its row.
+        let description = NodeDescription(
+            name: this.name,
+            address: this.peer.address?.description ?? "",
+            key: this.peer.key.bytes
+        )
+        try change(this.peer.node, .join(description))
+        return this
+    }
+
+    /// Whether the others can find this node: it may have ended between listening and telling them.
+    private func isKnownToAll(_ own: NamedPeer) throws(AdminFailure) -> Bool {
+        let row = try reading { try node.view().reader(.control).node(own.peer.node) }
+        return row?.description.key == own.peer.key.bytes
+            && row?.description.address == own.peer.address?.description
+    }
+
+    /// Without a port for one that has none.
+    private func givenAddress(
+        _ request: AdminRequest
+    ) throws(AdminFailure) -> (host: String, port: UInt16?)? {
+        guard let text = try? request.text("address") else { return nil }
+        guard let given = PeerAddress.parts(of: text) else {
+            throw .badArgument("Invalid address \(text). Use the form HOST or HOST:PORT.")
+        }
+        return given
+    }
+
+    private func onlyAddress() throws(AdminFailure) -> String {
+        let found = MachineAddresses.all()
+        guard let first = found.first else {
+            throw AdminFailure(
+                code: "E-CLUSTER-ADDRESS",
+                message:
+                    "This machine has only a loopback address. To add a node on the same machine, "
+                    + "pass --address 127.0.0.1."
+            )
+        }
+        guard found.count == 1 else {
+            throw AdminFailure(
+                code: "E-CLUSTER-ADDRESS",
+                message:
+                    "This machine has several addresses: \(found.joined(separator: ", ")). "
+                    + "Use --address to select the one that other nodes can reach."
+            )
+        }
+        return first
+    }
+
+    /// What people call this machine, as far as a node can be called so.
+    private var machineName: String {
+        var buffer = [CChar](repeating: 0, count: 256)
+        gethostname(&buffer, buffer.count - 1)
+        let name = buffer.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }
+        let text = String(decoding: name, as: UTF8.self).lowercased()
+        let short = text.split(separator: ".").first.map(String.init) ?? ""
+        return NodeName.isValid(short) ? short : "node-1"
+    }
+
+    func listJoinTokens() throws(AdminFailure) -> AdminValue {
+        try waiting { [node] in try await node.readBarrier([.control]) }
+        let tokens = try reading { try node.view().reader(.control).joinTokens() }
+        let now = WallTime.now
+        return [
+            "tokens": .array(
+                tokens.filter { $0.token.expiresAt > now }.map { one in
+                    [
+                        "name": .string(one.name),
+                        "expires_at": .integer(Int64(clamping: one.token.expiresAt.milliseconds)),
+                    ]
+                }
+            )
+        ]
+    }
+
+    func revokeJoinToken(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+        let name = try request.text("name")
+        _ = try submit(.setJoinToken(SetJoinToken(name: name, token: nil)), to: .control)
+        return ["name": .string(name), "revoked": true]
+    }
+
+    // MARK: Leading
+
+    /// Leaders stay where they are when a node comes back: this is for whoever wants them elsewhere.
+    func transferLeads(
+        _ request: AdminRequest,
+        _ progress: (AdminValue) -> Void
+    ) throws(AdminFailure) -> AdminValue {
+        let before = try view.picture()
+        let found = try view.find(try request.text("name"), before)
+        let votes = before.nodes.first { $0.id == found.id }?.votes ?? 0
+        guard before.isUp(found.id), votes > 0, found.row?.standing != .draining else {
+            throw AdminFailure(
+                code: "E-CLUSTER-QUORUM",
+                message:
+                    "Cannot transfer leadership to node \(found.name), because it is down, drained "
+                    + "or not a voter. Check `warbler cluster status`."
+            )
+        }
+        let end = WallTime.now.adding(milliseconds: Self.transferSeconds * 1_000)
+        var told = -1
+        while true {
+            // Who had not caught up is asked again.
+            node.transferLeads(to: found.id)
+            usleep(250_000)
+            let picture = try view.picture()
+            let leads = picture.nodes.first { $0.id == found.id }?.leads ?? 0
+            if leads != told { progress(["leader_count": .integer(Int64(leads))]) }
+            told = leads
+            guard leads < picture.groups.count, WallTime.now < end else {
+                return [
+                    "name": .string(found.name), "leader_count": .integer(Int64(leads)),
+                    "partitions": .integer(Int64(picture.groups.count)),
+                ]
+            }
+        }
+    }
+
+    // MARK: Leaving
+
+    func drainNode(
+        _ request: AdminRequest,
+        _ progress: (AdminValue) -> Void
+    ) throws(AdminFailure) -> AdminValue {
+        let before = try view.picture()
+        let found = try view.find(try request.text("name"), before)
+        guard before.nodes.contains(where: { $0.id != found.id && before.isUp($0.id) }) else {
+            throw AdminFailure(
+                code: "E-CLUSTER-QUORUM",
+                message:
+                    "Cannot drain node \(found.name), because no other node is up. Start or add "
+                    + "another node first."
+            )
+        }
+        try change(found.id, .drain)
+        let end = WallTime.now.adding(milliseconds: Self.drainSeconds * 1_000)
+        var told = (votes: -1, leads: -1, files: UInt64(0))
+        while true {
+            let picture = try view.picture()
+            let seen = picture.nodes.first { $0.id == found.id }
+            let (votes, leads) = (seen?.votes ?? 0, seen?.leads ?? 0)
+            // Fewer than three copies are worse than a voter that is about to go.
+            let isNeeded = picture.nodes.count <= 3
+            let isLate = WallTime.now > end
+            let hasHandedOver = leads == 0 && (votes == 0 || isNeeded)
+            let files =
+                hasHandedOver || isLate
+                ? try view.filesBehind(without: found.id, picture, isForGood: true) : nil
+            let left = (votes: votes, leads: leads, files: files?.missing ?? 0)
+            if left != told {
+                progress([
+                    "voter_count": .integer(Int64(votes)), "leader_count": .integer(Int64(leads)),
+                    "files_missing": .integer(Int64(left.files)),
+                ])
+            }
+            told = left
+            if hasHandedOver && files == nil || isLate {
+                return [
+                    "name": .string(found.name), "drained": .bool(leads == 0),
+                    "voter_count": .integer(Int64(votes)),
+                    "next_step": .string(
+                        files.map {
+                            "Keep the node running until its media is replicated. \($0.text)"
+                        }
+                            ?? (votes == 0
+                                ? "You can now stop or remove the node."
+                                : "The node remains a voter until another node can replace it.")
+                    ),
+                ]
+            }
+            // Nobody rings when another node's place changes: it shows in what the nodes tell each other.
+            usleep(250_000)
+        }
+    }
+
+    func undrainNode(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+        let found = try view.find(try request.text("name"), try view.picture())
+        guard let row = found.row else {
+            throw AdminFailure(code: "M_FORBIDDEN", message: "Node \(found.name) is not drained.")
+        }
+        try change(found.id, .join(row.description))
+        return ["name": .string(found.name), "draining": false]
+    }
+
+    func removeNode(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+        let picture = try view.picture()
+        let found = try view.find(try request.text("name"), picture)
+        guard picture.nodes.contains(where: { $0.id != found.id && picture.isUp($0.id) }) else {
+            throw AdminFailure(
+                code: "E-CLUSTER-QUORUM",
+                message:
+                    "Cannot remove node \(found.name), because no other node is up. To uninstall "
+                    + "the server, run `Deploy/run --uninstall`."
+            )
+        }
+        let losing = picture.withoutQuorum + picture.losingQuorum(without: found.id)
+        guard losing.isEmpty else {
+            throw AdminFailure(
+                code: "E-CLUSTER-QUORUM",
+                message:
+                    "Cannot remove node \(found.name): \(losing.count) of \(picture.groups.count) partitions "
+                    + "would have no quorum. Start the nodes that are down, or add a node first."
+            )
+        }
+        if !request.flag("force"),
+            let files = try view.filesBehind(without: found.id, picture, isForGood: true)
+        {
+            throw AdminFailure(
+                code: "E-CLUSTER-MEDIA",
+                message:
+                    "Node \(found.name) may have the only copy of some media files. \(files.text) "
+                    + "Wait until they are replicated, or pass --force to accept their loss."
+            )
+        }
+        try change(found.id, .remove)
+        return [
+            "name": .string(found.name), "removed": true,
+            "next_step": "If the node is running, wait until it has destroyed its keys and exited.",
+        ]
+    }
+}

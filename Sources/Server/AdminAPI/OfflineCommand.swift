@@ -1,0 +1,109 @@
+package import AdminProtocol
+package import Configuration
+import KeyValue
+import LogFiles
+import MultiRaft
+package import NodeRuntime
+package import Providers
+import RocksKeyValue
+import Platform
+
+/// A command on the data of a stopped node. Prints the same lines as the socket.
+package struct OfflineCommand {
+    private let name: String
+    private let arguments: AdminValue
+
+    package init(name: String, arguments: AdminValue) {
+        self.name = name
+        self.arguments = arguments
+    }
+
+    /// Runs the command and returns whether it succeeded.
+    ///
+    /// - Throws: `StartFailure` if the data directory cannot be opened.
+    package func run(_ configuration: Configuration, _ mode: StoreMode) throws -> Bool {
+        let directory = configuration.data.directory
+        // To open them is to make them.
+        guard NodeFiles.hasLog(directory) || RecoveredFolder.isPending(in: directory) else {
+            throw StartFailure(
+                "E-DISK-CORRUPT",
+                "The data directory \(directory) contains no log. Check `data.directory` and that the "
+                    + "disk is mounted. Nothing was changed.",
+                exitStatus: 74
+            )
+        }
+        let logger = try NodeLog(configuration).logger
+        let files: NodeFiles
+        do {
+            try NodeFiles.claim(configuration, mode)
+            files = try NodeFiles(
+                configuration,
+                mode,
+                for: .looking,
+                infoLog: { _, _ in },
+                backgroundError: { _ in }
+            )
+        } catch { throw StartFailure(error) }
+        defer { try? files.close() }
+        let request = AdminRequest(command: name, arguments: arguments)
+        let progress: (AdminValue) -> Void = { print(AdminReply.progress($0).line) }
+        do {
+            let result: AdminValue =
+                switch name {
+                case "log.verify": try verify(files, request, progress)
+                case "log.inspect": try tools(files, files.log).inspect(request)
+                case "log.accept-loss":
+                    try LossAcceptance(files: files, logger: logger).run(request, progress)
+                case "rebuild": try RebuildCheck(files).run(configuration, progress)
+                default: throw AdminFailure.unknownCommand(name)
+                }
+            print(AdminReply.result(result).line)
+            return true
+        } catch let failure as AdminFailure {
+            print(AdminReply.failure(failure).line)
+            return false
+        }
+    }
+
+    /// Runs `ldap.check` without a data directory and returns whether the LDAP server responded.
+    package static func checkLDAP(_ settings: LDAPSettings) -> Bool {
+        let directory = LDAPDirectory(settings)
+        defer { directory.stop() }
+        do {
+            try blocking { try await directory.check() }
+            print(AdminReply.result([:]).line)
+            return true
+        } catch {
+            print(
+                AdminReply.failure(AdminFailure(code: "E-LDAP-UNREACHABLE", message: "\(error)"))
+                    .line
+            )
+            return false
+        }
+    }
+
+    private func tools(
+        _ files: NodeFiles,
+        _ log: RocksKeyValueStore
+    ) -> LogTools<RocksKeyValueStore, RocksKeyValueStore> {
+        LogTools(recovery: LogRecovery(log: log, rows: files.state, mark: files.mark.found))
+    }
+
+    /// RocksDB shows nothing of what lies behind a damaged byte: where something is missing, it is
+    /// named from a copy around the damage.
+    private func verify(
+        _ files: NodeFiles,
+        _ request: AdminRequest,
+        _ progress: (AdminValue) -> Void
+    ) throws(AdminFailure) -> AdminValue {
+        if let found = try? tools(files, files.log).verify(request, progress),
+            found["corrupt"]?.array?.isEmpty == true
+        {
+            return found
+        }
+        let copy = try files.undamagedLog()
+        // Its files go with it, and only the store is asked for below.
+        defer { withExtendedLifetime(copy) {} }
+        return try tools(files, copy.store).verify(request, progress, damage: copy.damage)
+    }
+}

@@ -1,0 +1,39 @@
+import Homeserver
+import MultiRaft
+package import Observability
+import Primitives
+
+/// What an alarm needs to know of backups.
+package struct BackupMetrics {
+    let source: SnapshotSource
+    let shipper: BackupShipper
+
+    package init(source: SnapshotSource, shipper: BackupShipper) {
+        self.source = source
+        self.shipper = shipper
+    }
+
+    package func register(with metrics: Metrics) {
+        metrics.family(.backupHealthy) { [shipper] in
+            shipper.shipped.map { Metrics.Sample($0.isGood ? 1 : 0, $0.target) }
+        }
+        family(.backupDrillTime, of: metrics) { Double($0.beganAt.milliseconds) / 1_000 }
+        family(.backupDrillSeconds, of: metrics) { Double($0.milliseconds) / 1_000 }
+        family(.backupDrillSuccess, of: metrics) { $0.isGood ? 1 : 0 }
+    }
+
+    private func family(
+        _ name: MetricName,
+        of metrics: Metrics,
+        _ value: @escaping @Sendable (BackupDrill) -> Double
+    ) {
+        metrics.family(name) { [source] in
+            let rows = source.node.view().reader(.control)
+            let plans = (try? rows.backupPlans()) ?? []
+            return plans.compactMap { target, _ in
+                let drill = try? rows.backupDrill(.servers, of: target)
+                return drill.map { Metrics.Sample(value($0), target) }
+            }
+        }
+    }
+}

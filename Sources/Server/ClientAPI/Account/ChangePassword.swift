@@ -1,0 +1,55 @@
+import Accounts
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import Primitives
+import Reading
+
+/// `POST /_matrix/client/v3/account/password`
+/// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3accountpassword>
+extension Endpoint {
+    static let changePassword = Endpoint(
+        .post,
+        "/account/password",
+        work: .account { call in
+            let body = try call.body()
+            let password = try body.text("new_password")
+            if let password { try call.settings.checkNewPassword(password) }
+            let logsOutOthers = try body.flag("logout_devices") ?? true
+            // The same for who repeats the request with its session.
+            let command = try body.object("auth")?.text("session").flatMap { session in
+                // An empty ID means no session. It would make every later change look like a retry.
+                session.isEmpty
+                    ? nil
+                    : CommandID(of: Array("\(call.user) \(call.request.path) \(session)".utf8))
+            }
+            let account: AccountView
+            do {
+                account = try await call.confirm(body)
+            } catch let error as MatrixError where error.code == .forbidden {
+                // Who did not hear that it went through asks again, and by then the old password is wrong.
+                guard let command, try await call.ownAccount().hasAnswer(to: command) else {
+                    throw error
+                }
+                return .empty
+            }
+            guard let password else { throw MatrixError.missingParam("new_password") }
+            let hash = try await call.accounts.passwords.hash(password, from: call.site)
+            let hasOthers = try account.deviceIDs().count > 1
+            try await call.perform(
+                .passwordChange(
+                    of: call.user,
+                    to: hash,
+                    revoking: logsOutOthers,
+                    keeping: call.session.deviceID
+                ),
+                confirmedBy: account,
+                as: command
+            )
+            if hasOthers { call.tell(call.user, .passwordChanged) }
+            return .empty
+        }
+    )
+}

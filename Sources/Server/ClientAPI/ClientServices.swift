@@ -1,0 +1,62 @@
+package import Accounts
+import ChangeFeeds
+package import GatewayCore
+package import HTTPService
+package import Media
+import Platform
+import Reading
+
+/// An endpoint of the Matrix Client-Server API.
+typealias Endpoint = ServiceEndpoint<ClientServices>
+
+/// The services that the endpoints of the Matrix Client-Server API use in addition to the gateway.
+package final class ClientServices: Sendable {
+    /// Every endpoint of this module.
+    package static let endpoints = EndpointTable(Endpoint.byAction)
+
+    let accounts: AccountService
+    let syncs: SyncWaiter
+    let files: FileTransfers
+
+    /// - Parameter media: The store of uploaded files. `stop` stops it.
+    package init(_ accounts: AccountService, media: MediaLibrary) {
+        let gateway = accounts.gateway
+        let (reading, pool, alarms) = (gateway.reading, gateway.pool, gateway.alarms)
+        self.accounts = accounts
+        files = FileTransfers(media, gateway)
+        syncs = SyncWaiter(
+            service: reading,
+            limits: gateway.settings.longPolls,
+            execute: { pool.submit($0) },
+            executeAll: { pool.submit(all: $0) },
+            schedule: { alarms.schedule(afterMilliseconds: $0, $1) },
+            worked: threadNanoseconds,
+            spent: gateway.chargeThreadTime
+        )
+        // Observers run in the order of registration, so the gateway has already evicted the session
+        // from its cache. `confirmSession` depends on that order.
+        reading.whenTokensEnd { [syncs] user, devices in syncs.revoke(user, devices: devices) }
+        reading.whenLocked { [syncs] user in syncs.release(user) }
+    }
+
+    /// Adds every endpoint to a router.
+    package func addRoutes(to router: inout Router<HTTPRoute>) {
+        Self.endpoints.add(to: &router, gateway: accounts.gateway, services: self)
+    }
+
+    /// Responds to all waiting sync requests. Call it when the node starts to drain.
+    package func releaseLongPolls() { syncs.releaseAll() }
+
+    /// The number of sync requests that are waiting or being computed.
+    package var waitingSyncs: Int { syncs.count }
+
+    /// Stops the media threads. Call it from the closure of `Gateway.stop`.
+    package func stop() { files.media.stop() }
+}
+
+extension EndpointWork where Services == ClientServices {
+    /// Like `answer`, for an endpoint that verifies or changes credentials.
+    static func account(_ answer: @escaping @Sendable (AccountCall) async throws -> Reply) -> Self {
+        .answer { call, services in try await answer(AccountCall(call, services.accounts)) }
+    }
+}

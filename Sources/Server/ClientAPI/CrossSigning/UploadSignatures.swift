@@ -1,0 +1,158 @@
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import Primitives
+import Reading
+
+/// `POST /_matrix/client/v3/keys/signatures/upload`
+/// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3keyssignaturesupload>
+extension Endpoint {
+    static let uploadSignatures = Endpoint(.post, "/keys/signatures/upload") { call in
+        let body = try call.body()
+        // Before any is looked at: those that fail cost as well.
+        guard body.members.reduce(0, { $0 + max(1, $1.value.count) }) <= AddSignatures.countMax
+        else {
+            throw MatrixError.tooLarge(
+                "A request may contain at most \(AddSignatures.countMax) signed keys"
+            )
+        }
+        var users: [(id: UserID, keys: JSONView)] = []
+        var signatureCount = 0
+        for user in body.members {
+            users.append((try UserID.parse(user.key, in: "The request body"), user.value))
+            for object in user.value.members {
+                try MatrixError.checkKey(object.key, "A key ID")
+                signatureCount += object.value["signatures"]?[call.user.raw]?.count ?? 0
+            }
+        }
+        guard signatureCount <= signatureLimit else {
+            throw MatrixError.tooLarge("A request may contain at most \(signatureLimit) signatures")
+        }
+        let view = try await call.gateway.reading.latest(users.map(\.id) + [call.user])
+        let signer = try Signer(call.user, view)
+        var good: [KeySignature] = []
+        var failures: [JSONValue.Member] = []
+        for user in users {
+            var failed: [JSONValue.Member] = []
+            for object in user.keys.members {
+                do throws(MatrixError) {
+                    good += try signer.check(object.value, of: user.id, ByteString(object.key))
+                } catch {
+                    let failure: JSONValue = [
+                        "errcode": .string(error.code.rawValue), "error": .string(error.message),
+                    ]
+                    failed.append(.init(object.key, failure))
+                }
+            }
+            if !failed.isEmpty { failures.append(.init(user.id.raw, .object(failed))) }
+        }
+        guard good.count <= AddSignatures.countMax else {
+            throw MatrixError.tooLarge(
+                "A request may contain at most \(AddSignatures.countMax) signatures"
+            )
+        }
+        if good.contains(where: { $0.target == call.user }) { try await call.payForSpread() }
+        if !good.isEmpty {
+            try await call.perform(
+                .addSignatures(AddSignatures(userID: call.user, signatures: good)),
+                in: call.session.partition
+            )
+        }
+        return Reply(["failures": .object(failures)])
+    }
+}
+
+/// The maximum number of the caller's signatures in one request, valid or not. Clients include the
+/// signatures that a key already has, and checking each one parses a stored key.
+private let signatureLimit = 4 * AddSignatures.countMax
+
+/// Somebody who signs keys, with the keys they may do it with.
+private struct Signer {
+    let user: UserID
+    let view: ReadView
+    let keys: CrossSigningKeys
+
+    init(_ user: UserID, _ view: ReadView) throws(MatrixError) {
+        self.user = user
+        self.view = view
+        keys = try view.crossSigningKeys(of: user) ?? CrossSigningKeys()
+    }
+
+    /// The good signatures of an object, whose content must be what is stored. Clients send those along that it
+    /// had already, by devices that may be gone.
+    func check(
+        _ object: JSONView,
+        of target: UserID,
+        _ id: ByteString
+    ) throws(MatrixError) -> [KeySignature] {
+        guard let stored = try stored(target, id) else {
+            throw .notFound("The signed device or cross-signing key was not found")
+        }
+        var found: [KeySignature] = []
+        for signature in object["signatures"]?[user.raw]?.members ?? JSONView.emptyObject.members {
+            guard let text = signature.value.string, text.utf8.count <= 128,
+                let key = try publicKey(ByteString(signature.key), of: stored.signers),
+                SignedKey.isSignature(text, by: key, of: stored.published)
+            else { continue }
+            found.append(
+                KeySignature(
+                    target: target,
+                    targetID: id,
+                    keyID: ByteString(signature.key),
+                    signature: text
+                )
+            )
+        }
+        guard !found.isEmpty else {
+            throw MatrixError(
+                .invalidSignature,
+                "The key has no valid signature from a key that is allowed to sign it",
+                status: 400
+            )
+        }
+        return found
+    }
+
+    private enum Signers {
+        case key([UInt8])
+        /// Of the user who signs.
+        case devices
+    }
+
+    /// Devices are vouched for by the self-signing key, other people by the user-signing key, and the own
+    /// master key by devices. Were devices to vouch for each other, whoever has one could make others.
+    private func stored(
+        _ target: UserID,
+        _ id: ByteString
+    ) throws(MatrixError) -> (published: [UInt8], signers: Signers)? {
+        if target == user, let device = try view.deviceKeys(of: user, DeviceID(trusted: id.raw)),
+            !device.isEmpty
+        {
+            return (device, .key(keys.selfSigning))
+        }
+        guard let master = try view.crossSigningKeys(of: target)?.master,
+            CrossSigningKeys.id(of: master) == id
+        else { return nil }
+        return (master, target == user ? .devices : .key(keys.userSigning))
+    }
+
+    /// In base64; nil where a key of this name may not sign it.
+    private func publicKey(
+        _ keyID: ByteString,
+        of signers: Signers
+    ) throws(MatrixError) -> String? {
+        switch signers {
+        case .key(let vouching):
+            return CrossSigningKeys.id(of: vouching).flatMap {
+                keyID == KeySignature.name($0) ? $0.raw : nil
+            }
+        case .devices:
+            guard let device = KeySignature.device(of: keyID),
+                let published = try view.deviceKeys(of: user, device)
+            else { return nil }
+            return (try? JSONDocument(parsing: published).root)?["keys"]?[keyID.raw]?.string
+        }
+    }
+}

@@ -1,0 +1,117 @@
+import Accounts
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import Primitives
+import Reading
+import Sync
+
+/// `/dehydrated_device`: a device that nobody holds, which takes in message keys while its user is logged out everywhere
+/// <https://github.com/matrix-org/matrix-spec-proposals/pull/3814>
+extension Endpoint {
+    private static let unstable = ["/_matrix/client/unstable/org.matrix.msc3814.v1"]
+
+    static let setDehydratedDevice = Endpoint(
+        .put,
+        "/dehydrated_device",
+        prefixes: unstable
+    ) { call in
+        let body = try call.body()
+        let id = DeviceID(try body.needText("device_id"))
+        let name = try body.text("initial_device_display_name") ?? "Dehydrated device"
+        let data = Array(try body.needObject("device_data").rawBytes)
+        guard let id, name.utf8.count <= NewDevice.nameBytesMax else {
+            throw MatrixError.invalidParam(
+                "device_id must be 1 to 255 bytes long, and initial_device_display_name at most 256 bytes"
+            )
+        }
+        guard data.count <= dataBytesMax else {
+            throw MatrixError.tooLarge("device_data must not be larger than \(dataBytesMax) bytes")
+        }
+        let command = SetDehydratedDevice(
+            userID: call.user,
+            deviceID: id,
+            name: name,
+            data: data,
+            published: try call.identityKeys(body, of: id),
+            oneTime: try body.namedKeys("one_time_keys"),
+            fallbacks: try body.fallbackKeys()
+        )
+        guard !command.published.isEmpty else { throw MatrixError.missingParam("device_keys") }
+        try await call.payForSpread()
+        try await call.performUnlessRevoked(.setDehydratedDevice(command))
+        return Reply(["device_id": .string(id.raw)])
+    }
+
+    static let getDehydratedDevice = Endpoint(
+        .get,
+        "/dehydrated_device",
+        prefixes: unstable
+    ) { call in
+        let (id, data) = try await call.dehydratedDevice()
+        return Reply { writer in
+            writer.member("device_id", id)
+            writer.member("device_data", raw: data)
+        }
+    }
+
+    static let deleteDehydratedDevice = Endpoint(
+        .delete,
+        "/dehydrated_device",
+        prefixes: unstable
+    ) { call in
+        let id = try await call.dehydratedDevice().id
+        try await call.perform(
+            .removeDevices(RemoveDevices(userID: call.user, deviceIDs: [id])),
+            in: call.session.partition
+        )
+        return Reply(["device_id": .string(id.raw)])
+    }
+
+    /// Takes nothing away: who wakes the device up may be cut off half-way, and begin again.
+    static let dehydratedMessages = Endpoint(
+        .post,
+        "/dehydrated_device/{deviceId}/events",
+        prefixes: unstable
+    ) { call in
+        let token = try call.optionalBody().text("next_batch")
+        guard let since = token.map({ UInt64($0) }) ?? 0 else {
+            throw MatrixError.invalidParam(
+                "Invalid next_batch parameter: not a pagination token for this device"
+            )
+        }
+        let device = try await call.dehydratedDevice().id
+        guard device == DeviceID(call.path("deviceId")) else {
+            throw MatrixError.forbidden("The device ID does not match your dehydrated device")
+        }
+        let (messages, last) = try await call.latest(call.user)
+            .messages(to: device, of: call.user, after: StreamPosition(since))
+        return Reply { writer in
+            writer.key("events")
+            writer.array { writer in
+                for message in messages {
+                    writer.object { writer in
+                        writer.member("content", raw: message.content)
+                        writer.member("sender", message.sender)
+                        writer.member("type", message.type)
+                    }
+                }
+            }
+            writer.member("next_batch", "\(last.raw)")
+        }
+    }
+}
+
+extension Call {
+    fileprivate func dehydratedDevice() async throws -> (id: DeviceID, data: [UInt8]) {
+        guard let found = try await latest(user).dehydratedDevice(of: user) else {
+            throw MatrixError.notFound("Dehydrated device not found")
+        }
+        return found
+    }
+}
+
+/// A few kilobytes are usual.
+private let dataBytesMax = 64 << 10

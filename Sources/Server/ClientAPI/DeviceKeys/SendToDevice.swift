@@ -1,0 +1,72 @@
+import GatewayCore
+import HTTPService
+import Homeserver
+import MatrixModel
+import Primitives
+
+/// `PUT /_matrix/client/v3/sendToDevice/{eventType}/{txnId}`
+/// <https://spec.matrix.org/v1.19/client-server-api/#put_matrixclientv3sendtodeviceeventtypetxnid>
+extension Endpoint {
+    static let sendToDevice = Endpoint(
+        .put,
+        "/sendToDevice/{eventType}/{txnId}",
+        body: .toDevice
+    ) { call in
+        let type = call.path("eventType")
+        try MatrixError.checkKey(type, "The event type")
+        let transaction = try call.transactionID()
+        let body = try call.body(bytesMax: call.settings.limits.toDeviceBodyBytes)
+        let messages = try call.messages(of: ByteString(type), try body.needObject("messages"))
+        let sent = await call.forEach(messages) { message in
+            // One for each user: who repeats the request reaches those who were missed, and nobody twice.
+            let command = Command(
+                id: call.commandID("sendToDevice/" + type, message.target, transaction),
+                answerLifetime: Command.clientLifetime,
+                action: .sendToDevice(message)
+            )
+            return try await call.perform(command, in: call.partition(of: message.target))
+        }
+        for outcome in sent { _ = try outcome.get() }
+        return .empty
+    }
+}
+
+extension Call {
+    fileprivate func messages(
+        of type: ByteString,
+        _ wanted: JSONView
+    ) throws(MatrixError) -> [SendToDevice] {
+        var commands: [SendToDevice] = []
+        var count = 0
+        for target in wanted.members {
+            let recipient = try UserID.parse(target.key, in: "messages")
+            var messages: [SendToDevice.Message] = []
+            for device in target.value.members {
+                guard device.value.isObject else {
+                    throw .badJSON("messages must contain a JSON object for each device")
+                }
+                // It could never be told.
+                guard device.value.rawBytes.count <= PDU.bytesMax else {
+                    throw .tooLarge(
+                        "A to-device message must not be larger than \(PDU.bytesMax) bytes"
+                    )
+                }
+                messages.append(
+                    SendToDevice.Message(
+                        deviceID: try DeviceID.parse(device.key, in: "messages"),
+                        content: Array(device.value.rawBytes)
+                    )
+                )
+            }
+            count += messages.count
+            guard messages.count <= SendToDevice.messagesMax, count <= devicesMax else {
+                throw .tooLarge("A request may specify at most \(devicesMax) devices")
+            }
+            guard !messages.isEmpty else { continue }
+            commands.append(
+                SendToDevice(sender: user, target: recipient, type: type, messages: messages)
+            )
+        }
+        return commands
+    }
+}

@@ -1,0 +1,25 @@
+import Accounts
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+
+/// `DELETE /_matrix/client/v3/devices/{deviceId}`
+/// <https://spec.matrix.org/v1.15/client-server-api/#delete_matrixclientv3devicesdeviceid>
+extension Endpoint {
+    static let deleteDevice = Endpoint(
+        .delete,
+        "/devices/{deviceId}",
+        work: .account { call in
+            let device = try call.base.deviceID()
+            let body = try call.optionalBody()
+            let account = try await call.confirm(body)
+            try await call.perform(
+                .removeDevices(RemoveDevices(userID: call.user, deviceIDs: [device])),
+                confirmedBy: account
+            )
+            return .empty
+        }
+    )
+}

@@ -1,0 +1,29 @@
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import Primitives
+import Reading
+
+/// `GET /_matrix/client/v3/devices`
+/// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3devices>
+extension Endpoint {
+    static let devices = Endpoint(.get, "/devices") { call in
+        let account = try await call.ownAccount()
+        return Reply(["devices": .array(try account.devices().map(call.describe))])
+    }
+}
+
+extension Call {
+    /// A device as its owner sees it. Clients want every key there, if only as null.
+    func describe(_ device: AccountView.Device) -> JSONValue {
+        let seen = gateway.lastSeen[user, device.id]
+        return [
+            "device_id": .string(device.id.raw), "user_id": .string(user.raw),
+            "display_name": device.name.map { .string($0) } ?? .null,
+            "last_seen_ip": seen.map { .string($0.address) } ?? .null,
+            "last_seen_ts": seen.map { .integer(Int64(clamping: $0.time.milliseconds)) } ?? .null,
+        ]
+    }
+}

@@ -1,0 +1,33 @@
+import Accounts
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import Reading
+
+/// `PUT /_matrix/client/v3/devices/{deviceId}`
+/// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3devicesdeviceid>
+extension Endpoint {
+    static let renameDevice = Endpoint(.put, "/devices/{deviceId}") { call in
+        let device = try call.deviceID()
+        let name = try call.body().text("display_name")
+        guard let name else {
+            // Nothing to change, but the device must be there.
+            guard try await call.ownAccount().device(device) != nil else {
+                throw MatrixError.notFound("Device not found")
+            }
+            return .empty
+        }
+        guard name.utf8.count <= NewDevice.nameBytesMax else {
+            throw MatrixError.tooLarge(
+                "A device display name must not be longer than \(NewDevice.nameBytesMax) bytes"
+            )
+        }
+        try await call.perform(
+            .renameDevice(RenameDevice(userID: call.user, deviceID: device, name: name)),
+            in: call.session.partition
+        )
+        return .empty
+    }
+}

@@ -1,0 +1,86 @@
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import MatrixRules
+import Primitives
+import Reading
+
+/// `DELETE /_matrix/client/v3/directory/room/{roomAlias}`
+/// <https://spec.matrix.org/v1.15/client-server-api/#delete_matrixclientv3directoryroomroomalias>
+extension Endpoint {
+    static let deleteAlias = Endpoint(
+        .delete,
+        "/directory/room/{roomAlias}",
+        rate: .message
+    ) { call in
+        let alias = try call.localAlias()
+        guard let known = try await call.latest(alias).alias(alias) else {
+            throw MatrixError.notFound("Room alias not found")
+        }
+        let isOwn = try await call.mayDeleteAsCreator(known.creator, in: known.roomID)
+        let isRoomsOwn = try await call.mayManageAliases(of: known.roomID)
+        guard isOwn || isRoomsOwn else {
+            throw MatrixError.forbidden("You do not have permission to delete this room alias")
+        }
+        // While it still points there: a retry finds it.
+        if isRoomsOwn { try await call.withdraw(alias, from: known.roomID) }
+        try await call.perform(
+            .removeAlias(RemoveAlias(alias: alias)),
+            in: call.partition(of: alias)
+        )
+        return .empty
+    }
+}
+
+extension Call {
+    /// Returns whether the caller created an alias and is still entitled to delete it.
+    ///
+    /// A former member could otherwise delete a room's alias and point it at another room. The
+    /// creator can still release the alias of a room that has no members left.
+    fileprivate func mayDeleteAsCreator(_ creator: UserID, in roomID: RoomID) async throws -> Bool {
+        guard creator == user else { return false }
+        guard let room = try await latest(roomID).room(roomID) else { return true }
+        return try room.membership(of: user) == .join || room.firstJoined { _ in true } == nil
+    }
+
+    fileprivate func mayManageAliases(of roomID: RoomID) async throws -> Bool {
+        guard let room = try await latest(roomID).room(roomID),
+            try room.membership(of: user) == .join
+        else { return false }
+        return try room.power()?
+            .permits(user, sending: "m.room.canonical_alias", isState: true) ?? false
+    }
+
+    /// A room stops calling itself by an alias that will point to nothing.
+    fileprivate func withdraw(_ alias: RoomAlias, from roomID: RoomID) async throws {
+        let type: ByteString = "m.room.canonical_alias"
+        let state: [UInt8]
+        do {
+            state = try await latest(roomID).stateEvent(
+                roomID: roomID,
+                type: type,
+                stateKey: "",
+                format: nil,
+                by: requester
+            )
+        } catch let error as MatrixError where error.code == .notFound {
+            return
+        }
+        let before = try JSONValue(parsing: state)
+        var content = before
+        func isIt(_ value: JSONValue?) -> Bool { value?.string.flatMap { RoomAlias($0) } == alias }
+        if isIt(content["alias"]) { content["alias"] = nil }
+        if let others = content["alt_aliases"]?.elements {
+            content["alt_aliases"] = .array(others.filter { !isIt($0) })
+        }
+        guard content != before else { return }
+        do throws(MatrixError) {
+            try await record(type, try content.canonicalContent(), in: roomID)
+        } catch {
+            // Whoever may delete an alias does, whatever the room takes.
+            guard error.status < 500 else { throw error }
+        }
+    }
+}

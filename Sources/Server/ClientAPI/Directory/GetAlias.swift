@@ -1,0 +1,36 @@
+import GatewayCore
+import HTTPService
+import MatrixModel
+import Reading
+
+/// `GET /_matrix/client/v3/directory/room/{roomAlias}`
+/// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3directoryroomroomalias>
+extension Endpoint {
+    static let getAlias = Endpoint(.get, "/directory/room/{roomAlias}", by: .anyone) { call in
+        let alias = try call.alias()
+        guard let roomID = try await call.latest(alias).alias(alias)?.roomID else {
+            throw MatrixError.notFound("Room alias not found")
+        }
+        return Reply([
+            "room_id": .string(roomID.raw), "servers": [.string(call.settings.serverName)],
+        ])
+    }
+}
+
+extension Call {
+    func alias() throws(MatrixError) -> RoomAlias {
+        guard let alias = RoomAlias(path("roomAlias")) else {
+            throw .invalidParam("Invalid room alias")
+        }
+        return alias
+    }
+
+    /// An alias that this server gives out.
+    func localAlias() throws(MatrixError) -> RoomAlias {
+        let alias = try alias()
+        guard alias.serverName == settings.serverName else {
+            throw .invalidParam("This room alias belongs to another server")
+        }
+        return alias
+    }
+}

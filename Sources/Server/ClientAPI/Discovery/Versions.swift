@@ -1,0 +1,62 @@
+import GatewayCore
+import HTTPService
+import MatrixModel
+
+/// `GET /_matrix/client/versions`
+/// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientversions>
+extension Endpoint {
+    static let versions = Endpoint(.get, "/_matrix/client/versions", prefixes: [""], by: .anyone) {
+        call in
+        Reply([
+            "versions": .array(["r0.6.1"] + (1...15).map { .string("v1.\($0)") }),
+            "unstable_features": .object(servedFeatures + call.settings.newRoomEncryption.flags),
+        ])
+    }
+
+    /// What clients look for before they use something that the versions below do not promise, each with an endpoint that
+    /// it needs: true exactly where that is served.
+    static let features: [(name: String, endpoint: String)] = [
+        // Threads, their receipts and their counts.
+        ("org.matrix.msc3440.stable", "GET /_matrix/client/v1/rooms/{roomId}/threads"),
+        (
+            "org.matrix.msc3771",
+            "POST /_matrix/client/v3/rooms/{roomId}/receipt/{receiptType}/{eventId}"
+        ),
+        ("org.matrix.msc3773", "GET /_matrix/client/v1/rooms/{roomId}/threads"),
+        // Relations of relations.
+        ("org.matrix.msc3981", "GET /_matrix/client/v1/rooms/{roomId}/relations/{eventId}"),
+        // Private receipts.
+        (
+            "org.matrix.msc2285.stable",
+            "POST /_matrix/client/v3/rooms/{roomId}/receipt/{receiptType}/{eventId}"
+        ),
+        // Public rooms by type.
+        ("org.matrix.msc3827.stable", "POST /_matrix/client/v3/publicRooms"),
+        ("org.matrix.msc3952_intentional_mentions", "GET /_matrix/client/v3/pushrules/"),
+        // Sliding sync: Element X refuses a server without it.
+        (
+            "org.matrix.simplified_msc3575",
+            "POST /_matrix/client/unstable/org.matrix.simplified_msc3575/sync"
+        ),
+        // Media for whoever shows a token.
+        (
+            "org.matrix.msc3916.stable",
+            "GET /_matrix/client/v1/media/download/{serverName}/{mediaId}"
+        ),
+        // Any field in a profile.
+        ("uk.tcpip.msc4133.stable", "PUT /_matrix/client/v3/profile/{userId}/{keyName}"),
+        ("uk.half-shot.msc2666.query_mutual_rooms.stable", "GET /_matrix/client/v1/mutual_rooms"),
+        // Dehydrated devices.
+        (
+            "org.matrix.msc3814",
+            "GET /_matrix/client/unstable/org.matrix.msc3814.v1/dehydrated_device"
+        ),
+    ]
+
+    private static let servedFeatures: [JSONValue.Member] = {
+        let served = Set(
+            ClientServices.endpoints.routes.map { "\($0.method.name) \($0.template)" }
+        )
+        return features.map { .init($0.name, .bool(served.contains($0.endpoint))) }
+    }()
+}

@@ -1,0 +1,25 @@
+import GatewayCore
+import HTTPService
+import MatrixModel
+
+/// `GET /.well-known/matrix/client`
+/// <https://spec.matrix.org/v1.15/client-server-api/#getwell-knownmatrixclient>
+extension Endpoint {
+    static let wellKnown = Endpoint(
+        .get,
+        "/.well-known/matrix/client",
+        prefixes: [""],
+        by: .anyone
+    ) { call in
+        guard let url = call.settings.publicBaseURL else {
+            throw MatrixError.notFound("This server has no public base URL configured")
+        }
+        var answer: JSONValue = ["m.homeserver": ["base_url": .string(url)]]
+        if let calls = call.settings.callsURL {
+            answer["org.matrix.msc4143.rtc_foci"] = [
+                ["type": "livekit", "livekit_service_url": .string(calls)]
+            ]
+        }
+        return Reply(answer)
+    }
+}

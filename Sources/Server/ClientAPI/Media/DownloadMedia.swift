@@ -1,0 +1,170 @@
+import Blobs
+import Encryption
+import GatewayCore
+import HTTPService
+import Homeserver
+import MatrixModel
+import Media
+import Platform
+import Primitives
+import Reading
+import Synchronization
+
+/// `GET /_matrix/client/v1/media/download/{serverName}/{mediaId}`
+/// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mediadownloadservernamemediaid>
+extension Endpoint {
+    static let downloadMedia = Endpoint(
+        .get,
+        "/download/{serverName}/{mediaId}",
+        prefixes: APIPrefixes.mediaReading,
+        rate: .download,
+        work: .transfer { try await $0.download(from: $1) }
+    )
+}
+
+/// `GET /_matrix/client/v1/media/download/{serverName}/{mediaId}/{fileName}`
+/// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mediadownloadservernamemediaidfilename>
+extension Endpoint {
+    static let downloadNamedMedia = Endpoint(
+        .get,
+        "/download/{serverName}/{mediaId}/{fileName}",
+        prefixes: APIPrefixes.mediaReading,
+        rate: .download,
+        work: .transfer { try await $0.download(from: $1, as: $0.path("fileName")) }
+    )
+}
+
+extension Call {
+    /// The file in the path. Waits for one that has an ID and is still to be uploaded.
+    func storedMedia(in files: FileTransfers) async throws -> (id: MediaID, view: MediaView) {
+        let id = try mediaID()
+        let reading = gateway.reading
+        let wanted = request.query("timeout_ms").map { UInt64($0) } ?? waitMilliseconds
+        guard let wanted else {
+            throw MatrixError.invalidParam("timeout_ms must be a non-negative integer")
+        }
+        let view = try await files.mediaNews.first(
+            about: id.text,
+            for: user,
+            withinMilliseconds: min(wanted, settings.limits.uploadWaitMilliseconds)
+        ) { () async throws -> MediaView? in
+            guard let row = try await reading.mediaRow(id), !row.isQuarantined else {
+                throw MatrixError.noMedia
+            }
+            if case .awaited = row.content { return nil }
+            guard let view = try reading.media(id, row) else { throw MatrixError.noMedia }
+            return view
+        }
+        guard let view else {
+            throw MatrixError(.notYetUploaded, "The media has not been uploaded yet", status: 504)
+        }
+        return (id, view)
+    }
+
+    fileprivate func download(
+        from files: FileTransfers,
+        as name: String? = nil
+    ) async throws -> HTTPResponse {
+        let (id, view) = try await storedMedia(in: files)
+        let tag = "\"\(id.text)\""
+        var headers = MediaHeaders.all(type: view.type, name: name ?? view.name)
+        headers.append(HTTPHeader("ETag", tag))
+        headers.append(HTTPHeader("Accept-Ranges", "bytes"))
+        if request.header("if-none-match") == tag {
+            return HTTPResponse(status: 304, headers: headers)
+        }
+        let file = try await open(view, in: files)
+        let isSame = request.header("if-range").map { $0 == tag } ?? true
+        switch ByteRange(isSame ? request.header("range") : nil, of: file.size) {
+        case .whole:
+            return HTTPResponse(
+                headers: headers,
+                source: source(file, 0..<file.size, view, in: files)
+            )
+        case .part(let range):
+            let text = "bytes \(range.lowerBound)-\(range.upperBound - 1)/\(file.size)"
+            headers.append(HTTPHeader("Content-Range", text))
+            return HTTPResponse(
+                status: 206,
+                headers: headers,
+                source: source(file, range, view, in: files)
+            )
+        case .nowhere:
+            var response = gateway.response(
+                to: MatrixError(
+                    .invalidParam,
+                    "The requested range is not satisfiable. The file is \(file.size) bytes long.",
+                    status: 416
+                )
+            )
+            response.headers.append(HTTPHeader("Content-Range", "bytes */\(file.size)"))
+            return response
+        }
+    }
+
+    func open(_ view: MediaView, in files: FileTransfers) async throws(MatrixError) -> BlobReader {
+        do throws(BlobError) {
+            return try await files.media.open(view.media.blob, with: view.key)
+        } catch {
+            // Whoever asks again may find it: another node may be back.
+            gateway.note(error, request.template)
+            throw .unavailable("The media is temporarily unavailable. Try again later.")
+        }
+    }
+
+    /// Opens a piece at a time, as the client takes them.
+    func source(
+        _ file: BlobReader,
+        _ range: Range<Int>,
+        _ view: MediaView,
+        in files: FileTransfers
+    ) -> BodySource {
+        let next = Mutex(range.lowerBound)
+        let (gateway, user, template) = (gateway, user, request.template)
+        return BodySource(count: range.count) { take in
+            files.fileTurns.submit(for: ByteString(user)) {
+                let start = next.withLock { $0 }
+                // In steps of whole frames, wherever it began.
+                let end = min((start / pieceBytes + 1) * pieceBytes, range.upperBound)
+                do throws(BlobError) {
+                    let bytes = try file.read(start..<end)
+                    next.withLock { $0 = end }
+                    take(bytes)
+                } catch {
+                    gateway.note(error, template)
+                    files.media.mend(view.media.blob)
+                    take(nil)
+                }
+            }
+        }
+    }
+}
+
+private let pieceBytes = 256 * 1024
+/// Where the client does not say how long it waits for an upload.
+private let waitMilliseconds: UInt64? = 20_000
+
+/// What of a file is wanted (RFC 9110 §14). Several parts at once are answered with all of it.
+enum ByteRange: Equatable {
+    case whole
+    case part(Range<Int>)
+    /// It begins behind the end.
+    case nowhere
+
+    init(_ header: String?, of size: Int) {
+        self = .whole
+        guard let header, header.hasPrefix("bytes="), !header.contains(",") else { return }
+        let ends = header.dropFirst(6).split(separator: "-", omittingEmptySubsequences: false)
+        guard ends.count == 2, ends.allSatisfy({ $0.utf8.allSatisfy { 0x30...0x39 ~= $0 } }) else {
+            return
+        }
+        let (first, last) = (Int(ends[0]), Int(ends[1]))
+        if let first {
+            let end = min(last ?? .max, size - 1)
+            guard last.map({ $0 >= first }) ?? true else { return }
+            self = first < size ? .part(first..<(end + 1)) : .nowhere
+        } else if let last {
+            self = last > 0 && size > 0 ? .part(max(0, size - last)..<size) : .nowhere
+        }
+    }
+}

@@ -1,0 +1,76 @@
+import Blobs
+import GatewayCore
+import HTTPService
+import Homeserver
+import MatrixModel
+import Media
+import Reading
+
+/// `GET /_matrix/client/v1/media/thumbnail/{serverName}/{mediaId}`
+/// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv1mediathumbnailservernamemediaid>
+extension Endpoint {
+    static let getThumbnail = Endpoint(
+        .get,
+        "/thumbnail/{serverName}/{mediaId}",
+        prefixes: APIPrefixes.mediaReading,
+        rate: .download,
+        work: .transfer { try await $0.thumbnail(from: $1) }
+    )
+}
+
+extension Call {
+    fileprivate func thumbnail(from files: FileTransfers) async throws -> HTTPResponse {
+        func side(_ name: String) throws(MatrixError) -> Int {
+            guard let side = try number(name, from: 1) else { throw .missingParam(name) }
+            return side
+        }
+        let method = request.query("method") ?? "scale"
+        guard ["crop", "scale"].contains(method) else {
+            throw MatrixError.invalidParam("method must be crop or scale")
+        }
+        let size = ThumbnailSize.fitting(
+            width: try side("width"),
+            height: try side("height"),
+            isCropped: method == "crop"
+        )
+        let (_, view) = try await storedMedia(in: files)
+        let whole = try await open(view, in: files)
+        let small: BlobReader
+        do {
+            small = try await files.media.thumbnails.thumbnail(
+                of: view.media.blob,
+                whole,
+                size,
+                moves: request.query("animated") == "true",
+                for: user
+            )
+        } catch let failure as Thumbnailer.Failure {
+            switch failure {
+            case .noPicture:
+                throw MatrixError(
+                    .unknown,
+                    "Cannot create a thumbnail: the file is not a supported image.",
+                    status: 400
+                )
+            case .tooLarge:
+                throw MatrixError.tooLarge(
+                    "Cannot create a thumbnail: the image has too many pixels or is too complex."
+                )
+            case .overloaded: throw MatrixError.overloaded
+            case .noSandbox:
+                throw MatrixError.notFound(
+                    "Thumbnails are disabled on this server. Download the original file instead."
+                )
+            // It was looked at: it begins like a picture that browsers show.
+            case .noProgram: small = whole
+            }
+        }
+        let beginning = try small.read(0..<min(small.size, ImageKind.beginning))
+        let type = ImageKind(beginning)?.rawValue ?? "application/octet-stream"
+        let name = "thumbnail." + type.split(separator: "/")[1]
+        return HTTPResponse(
+            headers: MediaHeaders.all(type: type, name: name),
+            source: source(small, 0..<small.size, view, in: files)
+        )
+    }
+}

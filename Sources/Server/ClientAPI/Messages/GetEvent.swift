@@ -1,0 +1,19 @@
+import GatewayCore
+import HTTPService
+import MatrixModel
+import Reading
+
+/// `GET /_matrix/client/v3/rooms/{roomId}/event/{eventId}`
+/// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3roomsroomideventeventid>
+extension Endpoint {
+    static let getEvent = Endpoint(.get, "/rooms/{roomId}/event/{eventId}") { call in
+        let roomID: RoomID = call.lookupKey("roomId")
+        return Reply(
+            try await call.latest(roomID).event(
+                roomID: roomID,
+                eventID: call.lookupKey("eventId"),
+                by: call.requester
+            )
+        )
+    }
+}

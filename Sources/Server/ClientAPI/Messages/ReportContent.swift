@@ -1,0 +1,69 @@
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import Primitives
+
+/// `POST /_matrix/client/v3/rooms/{roomId}/report`
+/// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3roomsroomidreport>
+extension Endpoint {
+    static let reportRoom = Endpoint(.post, "/rooms/{roomId}/report", rate: .report) { call in
+        try await call.report(try call.roomID())
+    }
+}
+
+/// `POST /_matrix/client/v3/rooms/{roomId}/report/{eventId}`
+/// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3roomsroomidreporteventid>
+extension Endpoint {
+    static let reportEvent = Endpoint(
+        .post,
+        "/rooms/{roomId}/report/{eventId}",
+        rate: .report
+    ) { call in
+        guard let eventID = EventID(call.path("eventId")) else {
+            throw MatrixError.invalidParam("Invalid event ID")
+        }
+        return try await call.report(try call.roomID(), eventID: eventID)
+    }
+}
+
+/// `POST /_matrix/client/v3/users/{userId}/report`
+/// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3usersuseridreport>
+extension Endpoint {
+    static let reportUser = Endpoint(.post, "/users/{userId}/report", rate: .report) { call in
+        guard let userID = UserID(call.path("userId")) else {
+            throw MatrixError.invalidParam("Invalid user ID")
+        }
+        return try await call.report(userID)
+    }
+}
+
+/// A few sentences: it is read by a person.
+private let reasonBytesMax = 1_024
+
+extension Call {
+    /// - Parameter id: of a room or a user.
+    fileprivate func report(
+        _ id: some MatrixIdentifier,
+        eventID: EventID? = nil
+    ) async throws -> Reply {
+        let reason = try body().text("reason") ?? ""
+        guard reason.utf8.count <= reasonBytesMax else {
+            throw MatrixError.invalidParam("reason must not be longer than \(reasonBytesMax) bytes")
+        }
+        try await perform(
+            .reportContent(
+                ReportContent(
+                    roomID: ByteString(id),
+                    eventID: eventID,
+                    userID: user,
+                    userKeyID: session.keyID,
+                    reason: reason
+                )
+            ),
+            in: partition(of: id)
+        )
+        return .empty
+    }
+}

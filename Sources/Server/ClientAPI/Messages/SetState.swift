@@ -1,0 +1,187 @@
+import Accounts
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import MatrixRules
+import Primitives
+import Reading
+
+/// `PUT /_matrix/client/v3/rooms/{roomId}/state/{eventType}/{stateKey}`
+/// <https://spec.matrix.org/v1.15/client-server-api/#put_matrixclientv3roomsroomidstateeventtypestatekey>
+extension Endpoint {
+    static let setState = Endpoint(
+        .put,
+        "/rooms/{roomId}/state/{eventType}/{stateKey}",
+        rate: .message
+    ) { call in
+        try await call.setState(
+            ByteString(call.path("eventType")),
+            ByteString(call.path("stateKey"))
+        )
+    }
+}
+
+/// `PUT /_matrix/client/v3/rooms/{roomId}/state/{eventType}`: the empty state key.
+extension Endpoint {
+    static let setStateWithoutKey = Endpoint(
+        .put,
+        "/rooms/{roomId}/state/{eventType}",
+        rate: .message
+    ) { call in
+        try await call.setState(ByteString(call.path("eventType")), "")
+    }
+}
+
+extension Call {
+    /// Has the caller set what the server has made or checked: canonical JSON.
+    @discardableResult
+    func record(
+        _ type: ByteString,
+        _ content: [UInt8],
+        for stateKey: ByteString = "",
+        in roomID: RoomID
+    ) async throws(MatrixError) -> CommandAnswer {
+        try await perform(
+            .sendEvent(
+                SendEvent(
+                    roomID: roomID,
+                    sender: user,
+                    senderKeyID: session.keyID,
+                    deviceID: session.deviceID,
+                    draft: EventIntent(type: type, stateKey: stateKey, content: content)
+                )
+            ),
+            in: partition(of: roomID)
+        )
+    }
+
+    fileprivate func setState(_ type: ByteString, _ stateKey: ByteString) async throws -> Reply {
+        let roomID = try roomID()
+        try MatrixError.checkKey(type.raw, "The event type")
+        try MatrixError.checkKey(stateKey.raw, "The state key")
+        let (view, content) = try await content(in: roomID)
+        var draft = EventIntent(
+            type: type,
+            stateKey: stateKey,
+            content: content,
+            relation: Relation(of: view)
+        )
+        var isDirect = false
+        switch type {
+        case "m.room.member":
+            guard let target = UserID(stateKey.raw) else {
+                throw MatrixError.invalidParam(
+                    "The state key of a member event must be a valid user ID"
+                )
+            }
+            draft.subject = try await subject(target, view)
+            draft.content = try await authorised(view, content, target, in: roomID)
+            isDirect = try view.flag("is_direct") ?? false
+        case "m.room.canonical_alias" where stateKey.isEmpty:
+            try await checkAliases(view, of: roomID)
+        case "m.room.power_levels":
+            do throws(AuthorizationDenial) {
+                try PowerLevels.check(written: view)
+            } catch {
+                throw MatrixError.badJSON(error.description)
+            }
+        case "m.room.redaction":
+            throw MatrixError.badJSON("A redaction cannot be sent as a state event")
+        default: break
+        }
+        return try await perform(
+            .sendEvent(
+                SendEvent(
+                    roomID: roomID,
+                    sender: user,
+                    senderKeyID: session.keyID,
+                    deviceID: session.deviceID,
+                    draft: draft,
+                    isDirect: isDirect
+                )
+            ),
+            in: partition(of: roomID)
+        ).eventReply
+    }
+
+    /// Somebody else's profile in a member event is sealed under their own key. Who has no account
+    /// here can be banned, and has no profile that a client may make up.
+    private func subject(_ target: UserID, _ content: JSONView) async throws -> Member? {
+        let word = try content.needText("membership")
+        guard let membership = Membership(word) else {
+            throw MatrixError.badJSON("Unknown membership value")
+        }
+        // What a route of its own is for costs the same here.
+        switch membership {
+        case .join, .knock: try gateway.limit(.join, user)
+        case .invite: try gateway.limit(.invite, user)
+        case .leave, .ban: break
+        }
+        guard target != user else { return nil }
+        guard let account = try await gateway.account(target) else {
+            if membership == .invite {
+                throw MatrixError.notFound("User not found on this server")
+            }
+            guard content["displayname"] == nil, content["avatar_url"] == nil else {
+                throw MatrixError.invalidParam(
+                    "Cannot set displayname or avatar_url for a user who does not exist on this server"
+                )
+            }
+            return nil
+        }
+        if membership == .invite {
+            guard !account.isSpeaker else {
+                throw MatrixError.notFound("User not found on this server")
+            }
+            try countInvitations(1)
+        }
+        let member = Member(
+            userID: target,
+            keyID: account.keyID,
+            displayName: try content.text("displayname"),
+            avatarURL: try content.text("avatar_url")
+        )
+        try settings.checkProfile(displayName: member.displayName, avatarURL: member.avatarURL)
+        return member
+    }
+
+    /// The content with whom the server found to let the caller into a restricted room. What a
+    /// client says of that is dropped: it would be believed.
+    private func authorised(
+        _ view: JSONView,
+        _ content: [UInt8],
+        _ target: UserID,
+        in roomID: RoomID
+    ) async throws -> [UInt8] {
+        let key = "join_authorised_via_users_server"
+        var authoriser: UserID?
+        if target == user, view["membership"]?.isString("join") == true {
+            authoriser = try await self.authoriser(of: try await room(roomID))
+        }
+        guard authoriser != nil || view[key] != nil else { return content }
+        var changed = JSONValue(view)
+        changed[key] = authoriser.map { .string($0.raw) }
+        return try changed.canonicalContent()
+    }
+
+    /// Every alias that a room calls its own must point to it.
+    private func checkAliases(_ content: JSONView, of roomID: RoomID) async throws {
+        var aliases = try content.texts("alt_aliases") ?? []
+        if let alias = try content.text("alias"), !alias.isEmpty { aliases.append(alias) }
+        guard aliases.count <= 100 else {
+            throw MatrixError.invalidParam("The event may list at most 100 room aliases")
+        }
+        var seen: Set<RoomAlias> = []
+        for text in aliases {
+            guard let alias = RoomAlias(text) else {
+                throw MatrixError.invalidParam("Invalid room alias")
+            }
+            guard seen.insert(alias).inserted else { continue }
+            guard try await latest(alias).alias(alias)?.roomID == roomID else {
+                throw MatrixError(.badAlias, "The room alias does not point to this room")
+            }
+        }
+    }
+}

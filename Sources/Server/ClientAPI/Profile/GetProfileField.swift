@@ -1,0 +1,39 @@
+import GatewayCore
+import HTTPService
+import Homeserver
+import MatrixModel
+import Reading
+
+/// `GET /_matrix/client/v3/profile/{userId}/{keyName}`
+/// <https://spec.matrix.org/v1.15/client-server-api/#get_matrixclientv3profileuseriddisplayname>
+extension Endpoint {
+    static let getProfileField = Endpoint(
+        .get,
+        "/profile/{userId}/{keyName}",
+        by: .profileReader
+    ) { call in
+        let profile = try await call.profile()
+        switch call.path("keyName") {
+        case "displayname": return Reply { $0.optional("displayname", profile.displayName) }
+        case "avatar_url": return Reply { $0.optional("avatar_url", profile.avatarURL) }
+        case let name:
+            guard let field = profile.others.first(where: { $0.key == name }) else {
+                throw MatrixError.notFound("Profile field not found")
+            }
+            return Reply(JSONValue.object([field]))
+        }
+    }
+}
+
+extension Call {
+    /// The profile of the user in the path: 404 where there is none.
+    func profile() async throws -> Profile {
+        guard let user = UserID(path("userId")) else {
+            throw MatrixError.invalidParam("Invalid user ID")
+        }
+        guard let account = try await gateway.account(user) else {
+            throw MatrixError.notFound("User not found on this server")
+        }
+        return try account.profile()
+    }
+}

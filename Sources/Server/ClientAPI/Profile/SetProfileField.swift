@@ -1,0 +1,80 @@
+import GatewayCore
+import HTTPService
+import Homeserver
+import MatrixModel
+
+/// `PUT /_matrix/client/v3/profile/{userId}/{keyName}`: all fields but those that rooms show.
+/// <https://spec.matrix.org/v1.19/client-server-api/#put_matrixclientv3profileuseridkeyname>
+extension Endpoint {
+    static let setProfileField = Endpoint(
+        .put,
+        "/profile/{userId}/{keyName}",
+        rate: .profile
+    ) { call in
+        let name = try call.profileField()
+        guard let value = try call.body()[name] else { throw MatrixError.missingParam(name) }
+        let field = JSONValue.Member(name, JSONValue(value))
+        try await call.editProfile { profile in
+            if let place = profile.others.firstIndex(where: { $0.key == name }) {
+                profile.others[place] = field
+            } else {
+                profile.others.append(field)
+            }
+        }
+        return .empty
+    }
+}
+
+/// `DELETE /_matrix/client/v3/profile/{userId}/{keyName}`
+/// <https://spec.matrix.org/v1.19/client-server-api/#delete_matrixclientv3profileuseridkeyname>
+extension Endpoint {
+    static let deleteProfileField = Endpoint(
+        .delete,
+        "/profile/{userId}/{keyName}",
+        rate: .profile
+    ) { call in
+        let name = try call.profileField()
+        try await call.editProfile { profile in
+            switch name {
+            case "displayname": profile.displayName = nil
+            case "avatar_url": profile.avatarURL = nil
+            default: profile.others.removeAll { $0.key == name }
+            }
+        }
+        return .empty
+    }
+}
+
+extension Call {
+    /// The field in the path, of the caller's own profile.
+    fileprivate func profileField() throws(MatrixError) -> String {
+        _ = try ownUser()
+        let name = path("keyName")
+        guard name.utf8.count <= 255 else {
+            throw MatrixError(
+                .keyTooLarge,
+                "A profile field name must not be longer than 255 bytes"
+            )
+        }
+        let parts = name.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
+        let isKnown = ["displayname", "avatar_url"].contains(name)
+        let isOwned =
+            parts.count > 1
+            && parts.allSatisfy { part in
+                guard let first = part.first,
+                    (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(first)
+                else { return false }
+                return part.allSatisfy {
+                    (UInt8(ascii: "a")...UInt8(ascii: "z")).contains($0)
+                        || (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0)
+                        || $0 == UInt8(ascii: "_")
+                }
+            }
+        guard isKnown || isOwned else {
+            throw .invalidParam(
+                "A profile field name must be displayname, avatar_url, m.tz or a namespaced identifier such as org.example.name"
+            )
+        }
+        return name
+    }
+}

@@ -1,0 +1,23 @@
+import GatewayCore
+import HTTPService
+import Primitives
+import Reading
+
+/// `GET /_matrix/client/v3/notifications`
+/// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3notifications>
+extension Endpoint {
+    static let notifications = Endpoint(.get, "/notifications") { call in
+        // Of the account, then of the rooms that it names.
+        let rooms = try await call.ownAccount().roomsJoined()
+        return Reply(
+            try await call.gateway.reading.latest(
+                rooms.map { ByteString($0) } + [ByteString(call.user)]
+            ).notifications(
+                from: call.request.query("from"),
+                limit: call.request.query("limit"),
+                only: call.request.query("only"),
+                by: call.requester
+            )
+        )
+    }
+}

@@ -1,0 +1,93 @@
+import Egress
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import Primitives
+import Reading
+
+/// `GET /_matrix/client/v3/pushers`
+/// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3pushers>
+extension Endpoint {
+    static let pushers = Endpoint(.get, "/pushers") { call in
+        let pushers = try await call.latest(call.user).pushers(of: call.user)
+        return Reply { writer in
+            writer.key("pushers")
+            writer.beginArray()
+            for pusher in pushers { writer.raw(pusher.content) }
+            writer.endArray()
+        }
+    }
+}
+
+/// `POST /_matrix/client/v3/pushers/set`
+/// <https://spec.matrix.org/v1.19/client-server-api/#post_matrixclientv3pushersset>
+extension Endpoint {
+    static let setPusher = Endpoint(.post, "/pushers/set") { call in
+        let body = try call.body()
+        let app = try body.needText("app_id")
+        let pushKey = try body.needText("pushkey")
+        guard (1...64).contains(app.utf8.count), (1...512).contains(pushKey.utf8.count) else {
+            throw MatrixError.invalidParam(
+                "app_id must not be longer than 64 bytes, and pushkey must not be longer than 512 bytes"
+            )
+        }
+        guard let kind = body["kind"] else { throw MatrixError.missingParam("kind") }
+        let id = PusherID(app: ByteString(app), pushKey: ByteString(pushKey))
+        guard !kind.isNull else {
+            try await call.set(id, [], of: call.user)
+            return .empty
+        }
+        let content = try call.pusher(body)
+        // Who logs in on a device that somebody else had hears nothing meant for them, nor they for this one.
+        if try body.flag("append") != true {
+            let owners = try await call.gateway.reading.latestOfAll().owners(of: id)
+            for owner in owners where owner != call.user { try await call.set(id, [], of: owner) }
+        }
+        try await call.set(id, content, of: call.user)
+        return .empty
+    }
+}
+
+extension Call {
+    fileprivate func set(_ id: PusherID, _ content: [UInt8], of owner: UserID) async throws {
+        try await perform(
+            .setPusher(
+                SetPusher(userID: owner, deviceID: session.deviceID, id: id, content: content)
+            ),
+            in: partition(of: owner)
+        )
+    }
+
+    /// What is kept of a request, and told to its user again.
+    fileprivate func pusher(_ body: JSONView) throws(MatrixError) -> [UInt8] {
+        guard try body.text("kind") == "http" else {
+            throw .invalidParam("This server supports only pushers of kind http")
+        }
+        let data = try body.needObject("data")
+        // Gateways of one's own network may do without TLS, where the operator lets this server call them.
+        guard let url = EgressURL(try data.needText("url")),
+            url.isSecure || settings.hasGatewaysInside,
+            url.path == "/_matrix/push/v1/notify"
+        else {
+            throw .invalidParam(
+                "data.url must be an HTTPS URL with the path /_matrix/push/v1/notify"
+            )
+        }
+        var target = JSONValue(data)
+        if try data.text("format") == nil { target["format"] = nil }
+        var kept: JSONValue = ["kind": "http", "data": target]
+        for name in ["app_id", "pushkey", "app_display_name", "device_display_name", "lang"]
+            as [StaticString]
+        {
+            kept["\(name)"] = .string(try body.needText(name))
+        }
+        if let tag = try body.text("profile_tag") { kept["profile_tag"] = .string(tag) }
+        let bytes = kept.serialized()
+        guard bytes.count <= 8 << 10 else {
+            throw .tooLarge("A pusher must not be larger than 8 KiB")
+        }
+        return bytes
+    }
+}

@@ -1,0 +1,113 @@
+import Accounts
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import Keyspace
+import MatrixModel
+import Primitives
+import Reading
+
+/// `POST /_matrix/client/v3/login`
+/// <https://spec.matrix.org/v1.15/client-server-api/#post_matrixclientv3login>
+extension Endpoint {
+    static let login = Endpoint(
+        .post,
+        "/login",
+        by: .anyone,
+        rate: .loginPerAddress,
+        work: .account { call in
+            let body = try call.body()
+            let device = try body.newDevice()
+            let type = try body.needText("type")
+            let (user, tokens) =
+                switch type {
+                case "m.login.password":
+                    try await call.countingFailure(of: try body.loginName()) {
+                        try await passwordLogin(call, body, device)
+                    }
+                case "m.login.token":
+                    try await call.countingFailure(of: "") {
+                        try await tokenLogin(call, try body.needText("token"), device)
+                    }
+                default: throw MatrixError(.unknown, "Unknown login type", status: 400)
+                }
+            var answer: JSONValue = [
+                "user_id": .string(user.raw), "device_id": .string(device.id.raw),
+                "home_server": .string(call.settings.serverName),
+            ]
+            tokens.write(into: &answer)
+            if let url = call.settings.publicBaseURL {
+                answer["well_known"] = ["m.homeserver": ["base_url": .string(url)]]
+            }
+            return Reply(answer)
+        }
+    )
+
+    private static func passwordLogin(
+        _ call: AccountCall,
+        _ body: JSONView,
+        _ device: NewDevice
+    ) async throws -> (user: UserID, tokens: DeviceTokens) {
+        let (name, password) = (try body.loginName(), try body.needText("password"))
+        if WrittenSecrets.isAppPassword(password) {
+            return try await appPasswordLogin(call, name, password, device)
+        }
+        let account = try await call.account(named: name, password: password) {
+            try call.opensByPassword($0, try $0.factors())
+        }
+        let (tokens, command, isNews) = try call.login(device, to: account)
+        guard account.locks.isEmpty else { throw MatrixError.locked }
+        try await call.perform(.addDevice(command), confirmedBy: account)
+        if isNews { call.tell(account.userID, .newDevice, about: device.name) }
+        return (account.userID, tokens)
+    }
+
+    /// Bots, and clients from before there were login pages.
+    private static func appPasswordLogin(
+        _ call: AccountCall,
+        _ name: String,
+        _ password: String,
+        _ device: NewDevice
+    ) async throws -> (user: UserID, tokens: DeviceTokens) {
+        let mac = call.accounts.oauth.written.mac(password)
+        guard let user = call.localUser(name), let account = try await call.gateway.account(user),
+            !account.isDeactivated,
+            try account.factors().appPasswords.contains(where: { $0.mac == mac })
+        else { throw MatrixError.wrongPassword }
+        let (tokens, command, isNews) = try call.login(device, to: account)
+        guard account.locks.isEmpty else { throw MatrixError.locked }
+        let use = FactorChange.useAppPassword(mac, device: device.id)
+        try await call.perform(
+            .changeFactors(ChangeFactors(of: user, [use], device: command)),
+            confirmedBy: account
+        )
+        if isNews { call.tell(user, .newDevice, about: device.name) }
+        return (user, tokens)
+    }
+
+    private static func tokenLogin(
+        _ call: AccountCall,
+        _ loginToken: String,
+        _ device: NewDevice
+    ) async throws -> (user: UserID, tokens: DeviceTokens) {
+        let refusal = MatrixError.forbidden(
+            "Invalid login token. The token has expired or has already been used."
+        )
+        guard let partition = AccessToken.partition(of: loginToken, .login),
+            call.gateway.isHome(partition)
+        else { throw refusal }
+        let mac = AccessToken.mac(loginToken, key: call.gateway.node.tokenKey)
+        let reading = call.gateway.reading
+        guard let account = try await reading.account(ofLoginToken: mac, in: partition) else {
+            throw refusal
+        }
+        let (tokens, command, isNews) = try call.login(device, to: account)
+        try await call.perform(
+            .spendLoginToken(SpendLoginToken(tokenMAC: mac, device: command)),
+            in: partition
+        )
+        if isNews { call.tell(account.userID, .newDevice, about: device.name) }
+        return (account.userID, tokens)
+    }
+}

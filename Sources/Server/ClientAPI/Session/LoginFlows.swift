@@ -1,0 +1,21 @@
+import GatewayCore
+import HTTPService
+import MatrixModel
+
+/// `GET /_matrix/client/v3/login`
+/// <https://spec.matrix.org/v1.19/client-server-api/#get_matrixclientv3login>
+extension Endpoint {
+    static let loginFlows = Endpoint(.get, "/login", by: .anyone) { call in
+        var flows: [JSONValue] = [
+            ["type": "m.login.password"], ["type": "m.login.token", "get_login_token": true],
+        ]
+        if call.settings.oauth != nil {
+            // Clients that speak OAuth as well take that.
+            flows.append([
+                "type": "m.login.sso", "oauth_aware_preferred": true,
+                "org.matrix.msc3824.delegated_oidc_compatibility": true,
+            ])
+        }
+        return Reply(["flows": .array(flows)])
+    }
+}

@@ -1,0 +1,39 @@
+import GatewayCore
+import HTTPService
+import MatrixModel
+import Reading
+import Sync
+
+/// `POST /_matrix/client/unstable/org.matrix.simplified_msc3575/sync`, as Element X speaks it
+/// <https://github.com/matrix-org/matrix-spec-proposals/pull/4186>
+extension Endpoint {
+    static let slidingSync = Endpoint(
+        .post,
+        "/org.matrix.simplified_msc3575/sync",
+        prefixes: ["/_matrix/client/unstable"],
+        work: .startWithServices { call, responder, services in
+            do throws(MatrixError) {
+                call.wait(try call.slidingRequest(), responder, in: services.syncs)
+            } catch {
+                responder.respond(call.gateway.response(to: error))
+            }
+        }
+    )
+}
+
+extension Call {
+    fileprivate func slidingRequest() throws(MatrixError) -> SyncRequest {
+        // Time-out and presence as in any other sync.
+        let plain = try SyncRequest(requester: requester) {
+            $0 == "timeout" || $0 == "set_presence" ? request.query($0) : nil
+        }
+        return SyncRequest(
+            requester: requester,
+            position: request.query("pos"),
+            timeout: min(plain.timeout, settings.limits.longPollMilliseconds),
+            try gateway.reading.sliding(request.body) { () throws(MatrixError) in
+                try SlidingWishes(parsing: optionalBody())
+            }
+        )
+    }
+}

@@ -1,0 +1,61 @@
+import Primitives
+
+/// Where to call: `https://host[:port]/path`.
+package struct EgressURL: Hashable, Sendable {
+    package let isSecure: Bool
+    package let host: String
+    package let port: Int
+    /// With the query, if there is one.
+    package let path: String
+
+    /// Nil for what is no plain address of a web server.
+    package init?(_ text: String) {
+        guard text.utf8.count <= 2_048,
+            text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F && $0 != UInt8(ascii: "\\") })
+        else { return nil }
+        let rest: Substring
+        if text.hasPrefix("https://") {
+            isSecure = true
+            rest = text.dropFirst(8)
+        } else if text.hasPrefix("http://") {
+            isSecure = false
+            rest = text.dropFirst(7)
+        } else {
+            return nil
+        }
+        let authority = rest.prefix { $0 != "/" && $0 != "?" && $0 != "#" }
+        let path = rest.dropFirst(authority.count)
+        guard path.isEmpty || path.hasPrefix("/"), !path.contains("#"), !authority.contains("@")
+        else { return nil }
+        self.path = path.isEmpty ? "/" : String(path)
+        var name = authority
+        var port = isSecure ? 443 : 80
+        let end = authority.lastIndex(of: "]") ?? authority.startIndex
+        if let colon = authority[end...].lastIndex(of: ":") {
+            guard let number = Int(authority[authority.index(after: colon)...]),
+                (1...65_535).contains(number)
+            else { return nil }
+            port = number
+            name = authority[..<colon]
+        }
+        if name.hasPrefix("["), name.hasSuffix("]") {
+            guard IPAddress(String(name.dropFirst().dropLast())) != nil else { return nil }
+            host = String(name.dropFirst().dropLast())
+        } else {
+            let isName = name.utf8.allSatisfy {
+                $0 == UInt8(ascii: "-") || $0 == UInt8(ascii: ".")
+                    || (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0)
+                    || (UInt8(ascii: "a")...UInt8(ascii: "z")).contains($0 | 0x20)
+            }
+            guard !name.isEmpty, name.utf8.count <= 253, isName else { return nil }
+            host = String(name)
+        }
+        self.port = port
+    }
+
+    /// As the `Host` header names it.
+    var authority: String {
+        let name = host.contains(":") ? "[\(host)]" : host
+        return port == (isSecure ? 443 : 80) ? name : "\(name):\(port)"
+    }
+}

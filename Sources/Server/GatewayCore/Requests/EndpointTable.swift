@@ -1,0 +1,53 @@
+package import HTTPService
+package import Homeserver
+import Primitives
+
+/// The endpoints of one module, grouped by the permission that they require.
+///
+/// The router returns 404 `M_UNRECOGNIZED` for a path that is in no table, and 405 for another
+/// method on a listed path.
+package struct EndpointTable<Services: Sendable>: Sendable {
+    private let groups: [(action: AccessAction, endpoints: [ServiceEndpoint<Services>])]
+    private let renewalPaths: Set<ByteString>
+
+    package init(_ groups: [(action: AccessAction, endpoints: [ServiceEndpoint<Services>])]) {
+        self.groups = groups
+        let renewing = groups.flatMap(\.endpoints).filter(\.work.formatsOwnErrors)
+        renewalPaths = Set(renewing.flatMap(\.descriptor.templates).map { ByteString($0) })
+    }
+
+    /// The method and path of every route, for tests and documentation.
+    package var routes: [(method: HTTPMethod, template: String, answersSecret: Bool)] {
+        groups.flatMap(\.endpoints).map(\.descriptor).flatMap { endpoint in
+            endpoint.templates.map { (endpoint.method, $0, endpoint.answersSecret) }
+        }
+    }
+
+    /// Returns whether clients may call `path` to renew their tokens.
+    ///
+    /// A temporary failure on such a path must not have a JSON body: some clients treat any JSON
+    /// error there as a logout and delete their keys. Other paths need JSON, because matrix-nio
+    /// treats any other body as success.
+    package func renewsTokens(at path: String) -> Bool { renewalPaths.contains(ByteString(path)) }
+
+    /// Binds every endpoint to `services` and adds it to `router`, behind the gateway's checks.
+    package func add(to router: inout Router<HTTPRoute>, gateway: Gateway, services: Services) {
+        for (action, endpoints) in groups {
+            for endpoint in endpoints {
+                let handler = endpoint.work.bind(services)
+                gateway.add(BoundEndpoint(endpoint.descriptor, handler), for: action, to: &router)
+            }
+        }
+    }
+}
+
+/// A registered endpoint. It is not generic, so requests run only specialised code.
+package final class BoundEndpoint: Sendable {
+    let descriptor: EndpointDescriptor
+    let work: EndpointHandler
+
+    init(_ descriptor: EndpointDescriptor, _ work: EndpointHandler) {
+        self.descriptor = descriptor
+        self.work = work
+    }
+}

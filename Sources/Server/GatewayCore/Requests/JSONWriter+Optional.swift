@@ -1,0 +1,8 @@
+package import MatrixModel
+
+extension JSONWriter {
+    /// Writes the member unless `value` is nil.
+    package mutating func optional(_ name: StaticString, _ value: String?) {
+        if let value { member(name, value) }
+    }
+}

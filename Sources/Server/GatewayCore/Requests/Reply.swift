@@ -1,0 +1,19 @@
+package import MatrixModel
+
+/// What an endpoint answers: a JSON body with 200, unless an error is thrown.
+package struct Reply: Sendable {
+    package let body: [UInt8]
+
+    package init(_ body: [UInt8]) { self.body = body }
+
+    /// `{}`
+    package static let empty = Reply(Array("{}".utf8))
+
+    package init(_ write: (inout JSONWriter) -> Void) {
+        var writer = JSONWriter()
+        writer.object(write)
+        body = writer.finish()
+    }
+
+    package init(_ value: JSONValue) { body = value.serialized() }
+}

@@ -1,0 +1,141 @@
+package import Homeserver
+package import MatrixModel
+import MatrixRules
+import Primitives
+
+/// The events of a new room, in the order the specification gives: create, the creator's join,
+/// power levels, alias, the preset's, the initial state, name, topic, invitations.
+package struct RoomDraft: Sendable {
+    package let request: NewRoomRequest
+    package let creator: Member
+    package let invitees: [Member]
+
+    package init(_ request: NewRoomRequest, creator: Member, invitees: [Member]) {
+        self.request = request
+        self.creator = creator
+        self.invitees = invitees
+    }
+
+    package func events() throws(MatrixError) -> [EventIntent] {
+        var events = [
+            EventIntent(type: "m.room.create", stateKey: "", content: try createContent()),
+            EventIntent(
+                type: "m.room.member",
+                stateKey: ByteString(creator.userID),
+                content: MemberContents(.join, of: creator).bytes
+            ),
+            EventIntent(
+                type: "m.room.power_levels",
+                stateKey: "",
+                content: try powerLevelsContent()
+            ),
+        ]
+        if let alias = request.alias {
+            events.append(state("m.room.canonical_alias", ["alias": .string(alias.raw)]))
+        }
+        events += presetEvents()
+        events += request.initialState.map {
+            EventIntent(type: $0.type, stateKey: $0.stateKey, content: $0.content)
+        }
+        if let name = request.name {
+            events.append(state("m.room.name", ["name": .string(name)]))
+        }
+        if let topic = request.topic {
+            events.append(state("m.room.topic", topicContent(topic)))
+        }
+        events += invitees.map { invitee in
+            var content = MemberContents(.invite, of: invitee)
+            content.isDirect = request.isDirect
+            return EventIntent(
+                type: "m.room.member",
+                stateKey: ByteString(invitee.userID),
+                content: content.bytes,
+                subject: invitee
+            )
+        }
+        return events
+    }
+
+    private func createContent() throws(MatrixError) -> [UInt8] {
+        var members = request.creationContent
+        if request.version.createNamesCreator {
+            members.append(.init("creator", .string(creator.userID.raw)))
+        }
+        members.append(.init("room_version", .string(request.version.identifier)))
+        let creators = request.preset.additionalCreators(
+            version: request.version,
+            creator: creator.userID,
+            requested: request.additionalCreators,
+            invitees: invitees.map(\.userID)
+        )
+        if !creators.isEmpty {
+            members.append(.init("additional_creators", .array(creators.map { .string($0.raw) })))
+        }
+        return try JSONValue.object(members).canonicalContent(
+            strict: request.version.enforcesCanonicalJSON
+        )
+    }
+
+    private func powerLevelsContent() throws(MatrixError) -> [UInt8] {
+        let view: JSONView
+        do throws(JSONError) {
+            view = try JSONDocument(parsing: try wantedPowerLevels()).root
+        } catch {
+            throw MatrixError(error)
+        }
+        do throws(AuthorizationDenial) {
+            try PowerLevels.check(written: view)
+        } catch {
+            throw .badJSON("Invalid power levels: \(error.description)")
+        }
+        return try view.canonicalContent()
+    }
+
+    private func wantedPowerLevels() throws(JSONError) -> [UInt8] {
+        guard let given = request.powerLevels else {
+            return request.preset.powerLevelsContent(
+                version: request.version,
+                creator: creator.userID,
+                invitees: invitees.map(\.userID),
+                override: request.powerLevelOverride
+            )
+        }
+        var content = try JSONValue(parsing: given)
+        content.merge(request.powerLevelOverride.flatMap { JSONValue($0).members } ?? [])
+        return content.serialized()
+    }
+
+    /// The text stands there twice, for newer clients and for older ones, unless it is too long for that.
+    private func topicContent(_ topic: String) -> JSONValue {
+        let text: JSONValue = ["body": .string(topic), "mimetype": "text/plain"]
+        let content: JSONValue = ["m.topic": ["m.text": [text]], "topic": .string(topic)]
+        return content.serialized().count <= PDU.bytesMax / 2 ? content : ["topic": .string(topic)]
+    }
+
+    /// What the preset sets and the initial state does not set otherwise.
+    private func presetEvents() -> [EventIntent] {
+        let given = Set(request.initialState.filter { $0.stateKey.isEmpty }.map(\.type))
+        let preset = request.preset
+        return [
+            ("m.room.join_rules", preset.joinRulesContent),
+            ("m.room.history_visibility", preset.historyVisibilityContent),
+            ("m.room.guest_access", preset.guestAccessContent),
+        ]
+        .filter { !given.contains($0.0) }
+        .map { EventIntent(type: $0.0, stateKey: "", content: $0.1) }
+    }
+
+    private func state(_ type: ByteString, _ content: JSONValue) -> EventIntent {
+        EventIntent(type: type, stateKey: "", content: content.serialized())
+    }
+}
+
+extension JSONValue {
+    package func canonicalContent(strict isStrict: Bool = true) throws(MatrixError) -> [UInt8] {
+        do throws(JSONError) {
+            return try JSONDocument(parsing: serialized()).root.canonical(strict: isStrict)
+        } catch {
+            throw MatrixError(error)
+        }
+    }
+}

@@ -1,0 +1,75 @@
+package import AdminProtocol
+import AuditLog
+import Homeserver
+import MatrixModel
+import Primitives
+
+extension AuditAct {
+    /// Arguments that are recorded, by command: a needless one would say what never happened, and take room for ever.
+    private static let recorded: [String: [String]] = [
+        "user.create": ["admin"], "user.invite": ["admin"], "user.deactivate": ["erase"],
+        "user.link": ["provider", "subject"],
+        "user.unlink": ["provider", "subject"], "role.assign": ["role"],
+        "access.change": ["role", "listener", "edit", "networks"], "media.quarantine": ["release"],
+        "audit.show": ["entry"], "audit.export": ["from", "identities"], "snapshot.export": ["to"],
+        "backup.restore": ["to"], "log.accept-loss": ["loss_ids"], "cluster.add": ["address"],
+        "cluster.address": ["addresses"], "cluster.remove": ["force"],
+    ]
+    /// Which argument says what a command is about, by its noun: the first that it has. A needless one says nothing.
+    private static let subjects: [Substring: [String]] = [
+        "user": ["name"], "role": ["name"], "cluster": ["name"], "keys": ["room_id"],
+        "media": ["uri", "name"],
+        "report": ["id"], "approval": ["id"], "audit": ["user"], "backup": ["target"],
+        "snapshot": ["file"],
+    ]
+    /// The maximum length of a recorded argument.
+    private static let argumentByteLimit = 16 << 10
+    /// All others say nothing of anybody.
+    private static let sealed = ["subject", "address", "addresses", "networks"]
+
+    /// What a command of `warbler` is in the record.
+    package init(_ request: AdminRequest, on server: String, role: String) {
+        func said(_ name: String) -> String? {
+            guard let value = request.arguments[name], value != .null, value != false else {
+                return nil
+            }
+            // Refused commands are recorded too, so the length is limited before any validation.
+            let text = value.string ?? value.json()
+            return String(decoding: text.utf8.prefix(Self.argumentByteLimit), as: UTF8.self)
+        }
+        self.init(request.command, role: role)
+        switch request.caller {
+        case .machine(let user): actor = "unix:\(user)"
+        case .person(let user, let from): (actor, address) = (ByteString(user), from)
+        case nil: break
+        }
+        for name in Self.recorded[request.command] ?? [] {
+            guard let text = said(name) else { continue }
+            let detail = AuditDetail("arg_\(name)", text)
+            if Self.sealed.contains(name) {
+                personal.append(detail)
+            } else {
+                details.append(detail)
+            }
+        }
+        var kinds = Self.subjects[noun] ?? []
+        // All of somebody's files are meant wherever somebody is named.
+        if noun == "media", action != "media.quarantine" { kinds.reverse() }
+        guard let kind = kinds.first(where: { request.arguments[$0]?.string != nil }),
+            let about = said(kind)
+        else { return }
+        switch kind {
+        case "name" where noun == "cluster": details.append(AuditDetail("name", about))
+        case "name", "user":
+            subject =
+                UserID(about).map { ByteString($0) }
+                ?? "@\(about.prefix(255).lowercased()):\(server)"
+        // Behind a comma, rclone takes passwords.
+        case "target": subject = ByteString(String(about.prefix(512).prefix { $0 != "," }))
+        default: subject = ByteString(String(about.prefix(512)))
+        }
+    }
+
+    /// The part of the action name before the first dot, such as `user`.
+    package var noun: Substring { action.prefix { $0 != "." } }
+}

@@ -1,0 +1,68 @@
+package import Accounts
+import GatewayCore
+package import HTTPService
+import Homeserver
+import Keyspace
+import MatrixModel
+import Primitives
+import Reading
+
+/// `POST /_warbler/bench/members/{roomId}`, with `--bench` only: makes the accounts that the body names, in words, and
+/// has them join the room. Each takes the road of a client's commands; but their passwords, which nobody has, cost
+/// no hashing, so that a room of a hundred thousand is there within a minute.
+package struct MembersRoute: Sendable {
+    static let template = "/_warbler/bench/members/{roomId}"
+
+    private let accountService: AccountService
+    private var gateway: Gateway { accountService.gateway }
+
+    package init(_ accountService: AccountService) { self.accountService = accountService }
+
+    package func add(to router: inout Router<HTTPRoute>) {
+        router.add(
+            .post,
+            Self.template,
+            for: .bench,
+            HTTPRoute { request, responder in
+                Task {
+                    do {
+                        // A malformed ID names no room, so the command is rejected.
+                        let room = RoomID(trusted: request.parameters["roomId"] ?? "")
+                        for name in request.body.split(separator: UInt8(ascii: " ")) {
+                            try await join(String(decoding: name, as: UTF8.self), room)
+                        }
+                        responder.respond(HTTPResponse(json: Array("{}".utf8)))
+                    } catch let error as MatrixError {
+                        responder.respond(HTTPResponse(status: error.status, json: error.body))
+                    } catch {
+                        responder.respond(HTTPResponse(status: 500, json: Array("{}".utf8)))
+                    }
+                }
+            }
+        )
+    }
+
+    private func join(_ name: String, _ roomID: RoomID) async throws {
+        let accounts = AccountAdministration(accountService)
+        let user = try await accounts.create(name, passwordHash: "*")
+        let member = Member(
+            userID: user,
+            keyID: try await accounts.find(user.raw).keyID,
+            displayName: name,
+            avatarURL: nil
+        )
+        let event = EventIntent(
+            type: "m.room.member",
+            stateKey: ByteString(user),
+            content: Array(#"{"displayname":"\#(name)","membership":"join"}"#.utf8),
+            subject: member
+        )
+        let send = SendEvent(
+            roomID: roomID,
+            sender: user,
+            senderKeyID: member.keyID,
+            draft: event
+        )
+        _ = try await gateway.perform(.sendEvent(send), in: gateway.node.map.partition(of: roomID))
+    }
+}

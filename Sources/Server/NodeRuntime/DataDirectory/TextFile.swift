@@ -1,0 +1,34 @@
+import Glibc
+
+/// The few small files of a data folder that people may read.
+package enum TextFile {
+    private static let bytesMax = 1 << 20
+
+    /// Nil where there is none.
+    static func read(_ path: String) -> String? {
+        guard let file = fopen(path, "r") else { return nil }
+        defer { fclose(file) }
+        var text: [UInt8] = []
+        var buffer = [UInt8](repeating: 0, count: 4_096)
+        while text.count < bytesMax {
+            let count = fread(&buffer, 1, buffer.count, file)
+            guard count > 0 else { break }
+            text += buffer[..<count]
+        }
+        return String(decoding: text, as: UTF8.self)
+    }
+
+    /// Whole and on disk when this returns, or as it was before.
+    package static func write(_ text: String, to path: String) throws {
+        func failure() -> StartFailure {
+            let why = String(cString: strerror(errno))
+            return StartFailure("E-DISK-IO", "Cannot write \(path): \(why)", exitStatus: 74)
+        }
+        guard let file = fopen(path + ".new", "w") else { throw failure() }
+        let isWritten = fputs(text, file) >= 0 && fflush(file) == 0 && fsync(fileno(file)) == 0
+        guard fclose(file) == 0, isWritten, rename(path + ".new", path) == 0 else {
+            throw failure()
+        }
+        try NodeFiles.syncFolder(of: path)
+    }
+}

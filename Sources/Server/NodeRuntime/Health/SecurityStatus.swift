@@ -1,0 +1,83 @@
+package import AdminProtocol
+package import Configuration
+package import Logging
+package import Media
+import Observability
+import Primitives
+
+/// The security policy that a node actually enforces, for `warbler status` and the startup log.
+package struct SecurityStatus {
+    private let configuration: Configuration
+    private let thumbnails: Thumbnailer.Status
+
+    package init(_ configuration: Configuration, thumbnails: Thumbnailer.Status) {
+        self.configuration = configuration
+        self.thumbnails = thumbnails
+    }
+
+    /// The `security` section of `warbler status`.
+    package var report: AdminValue {
+        let server = configuration.server
+        let warnings = [configuration.mfaWarning, thumbnailWarning, configuration.testingWarning]
+            .compactMap { $0 }
+        return [
+            "mfa_required_for": .string(configuration.effectiveSecondFactorPolicy.rawValue),
+            "login_page": .bool(configuration.oauthObstacle == nil),
+            "registration": .string(server.registration.rawValue),
+            "encrypt_new_rooms": .string(server.encryptNewRooms.rawValue),
+            "public_room_directory": .bool(server.directoryWithoutLogin),
+            "public_profiles": .bool(server.publicProfiles),
+            "token_in_query": .bool(configuration.network.tokenInQuery),
+            "trusted_proxies": .array(
+                configuration.network.trustedProxies.map { .string($0.compactDescription) }
+            ),
+            "audit_syslog_host": configuration.audit.syslogHost.map { .string($0) } ?? .null,
+            "thumbnails": thumbnailWarning == nil ? "sandboxed" : "disabled",
+            "warnings": .array(warnings.map { .string($0) }),
+        ]
+    }
+
+    package func logWarnings(to logger: Logger) {
+        if let warning = configuration.mfaWarning {
+            logger.record(.warning, "MFA is not enforced", [.reason: LogValue(warning)])
+        }
+        if let warning = thumbnailWarning {
+            logger.record(.warning, "thumbnails are disabled", [.reason: LogValue(warning)])
+        }
+        if let warning = configuration.testingWarning {
+            logger.record(.warning, "test-only settings are in use", [.reason: LogValue(warning)])
+        }
+    }
+
+    private var thumbnailWarning: String? {
+        switch thumbnails {
+        case .sandboxed: nil
+        case .notInstalled:
+            "Clients receive original images instead of thumbnails. Install libvips-tools and "
+                + "restart the node."
+        case .noSandbox(let reason):
+            "Thumbnails are disabled because the sandbox for the image decoder is unavailable: \(reason)."
+        }
+    }
+
+    /// Verifies the certificate files that the node would otherwise first open long after startup.
+    ///
+    /// - Throws: `E-CONFIG` if a file is unreadable or contains no certificate.
+    package static func checkCertificateFiles(of configuration: Configuration) throws(StartFailure)
+    {
+        let files = [
+            ("audit.syslog_ca_file", configuration.audit.syslogAuthorityFile),
+            ("audit.syslog_client_certificate_file", configuration.audit.syslogIdentityFile),
+            ("ldap.ca_file", configuration.ldap.authorityFile),
+        ]
+        for case (let key, let path?) in files
+        where TextFile.read(path)?.contains("CERTIFICATE-----") != true {
+            throw StartFailure(
+                "E-CONFIG",
+                "Cannot read a PEM certificate from \(path) (`\(key)`). Check that the file exists "
+                    + "and that the user that runs the server can read it.",
+                exitStatus: 78
+            )
+        }
+    }
+}

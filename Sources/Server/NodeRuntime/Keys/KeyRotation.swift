@@ -1,0 +1,162 @@
+package import AdminProtocol
+package import Configuration
+import Encryption
+import Homeserver
+import KeyFiles
+package import Logging
+import MultiRaft
+import Observability
+package import Primitives
+import RocksKeyValue
+import Synchronization
+import Platform
+
+/// New data-key epochs: when somebody asks, and when the one in use is old enough. Files go on
+/// under the epoch they were written with; those written from then on use the new one.
+package final class KeyRotation: Sendable {
+    private let files: NodeFiles
+    private let node: RocksNode
+    private let logger: Logger
+    private let days: Int
+    /// One at a time: by hand and by age.
+    private let turn = Mutex(())
+
+    package init(
+        _ configuration: Configuration,
+        _ files: NodeFiles,
+        _ node: RocksNode,
+        _ logger: Logger
+    ) {
+        self.files = files
+        self.node = node
+        self.logger = logger
+        days = configuration.keys.rotationDays
+    }
+
+    /// A new epoch of data keys, which it returns. The cluster's wrap epochs change when destroyed
+    /// keys are made unrecoverable (`KeyErasure`).
+    package func rotate() throws -> UInt32 {
+        try turn.withLock { _ in try begin() }
+    }
+
+    private func begin() throws -> UInt32 {
+        try makeRoom()
+        let ring = try files.nodeRing.change { ring in
+            ring.rotating(.data, milliseconds: WallTime.now.milliseconds, random: Entropy.bytes)
+        }
+        let current = ring.current(.data)
+        // The ring is durable before a file is written under the new key.
+        try files.dataKeys.add(current)
+        try files.dataKeys.setCurrent(current.epoch)
+        logger.record(.notice, "data key rotated", [.epoch: LogValue(current.epoch)])
+        return current.epoch
+    }
+
+    /// The epochs a node can hold are bounded. At the bound, those go that no file is under.
+    private func makeRoom() throws {
+        let epochs = files.nodeRing.ring.epochs(of: .data)
+        guard epochs.count >= DataKeyring.epochsMax else { return }
+        let named = try files.namedDataEpochs()
+        // A file that is being made may be under one of the last.
+        let unused = epochs.dropLast(Self.epochsSpared).filter { !named.contains($0) }
+        guard !unused.isEmpty else {
+            throw KeyError(
+                .ringRefused,
+                "The key ring is full, and its \(epochs.count) data keys are still in use",
+                remedy:
+                    "Delete the *-before-loss-* and log-damaged-* directories that you no longer need "
+                    + "from the data directory"
+            )
+        }
+        _ = try files.nodeRing.change { ring throws(KeyError) in
+            try ring.dropping(.data, epochs: unused)
+        }
+        for epoch in unused { try files.dataKeys.remove(epoch: epoch) }
+        logger.record(
+            .notice,
+            "unused data keys removed",
+            [.count: LogValue(unused.count)]
+        )
+    }
+
+    private static let epochsSpared = 8
+
+    /// The time at which the epoch in use is too old.
+    package var due: WallTime {
+        WallTime(milliseconds: files.nodeRing.ring.current(.data).createdMilliseconds)
+            .adding(milliseconds: UInt64(days) * 86_400_000)
+    }
+
+    /// Cheap; call it now and then. What fails is logged and tried at the next call.
+    func rotateIfDue(now: WallTime) {
+        do {
+            try turn.withLock { _ in
+                guard now >= due else { return }
+                try DeferredActs(in: files.directory).add(AuditAct("keys.rotate", .begun))
+                _ = try begin()
+                try DeferredActs(in: files.directory).add(AuditAct("keys.rotate"))
+            }
+        } catch {
+            let code = (error as? KeyError)?.code ?? .ringUnusable
+            logger.record(
+                .error,
+                "data key rotation failed",
+                [.code: LogValue(code.rawValue), .reason: LogValue("\(error)")]
+            )
+        }
+    }
+
+    /// Never a key: the epochs of both rings, when each began, and what still lies under it.
+    package func status() throws -> AdminValue {
+        let ring = self.files.nodeRing.ring
+        var files: [UInt32: (count: Int64, bytes: Int64)] = [:]
+        for store in [self.files.log, self.files.state] {
+            for file in try RocksKeyValueStore.storedFiles(in: store.path) {
+                guard let epoch = file.epoch else { continue }
+                files[epoch, default: (0, 0)].count += 1
+                files[epoch, default: (0, 0)].bytes += Int64(file.bytes)
+            }
+        }
+        let current = ring.current(.data)
+        let epochs = ring.keys.filter { $0.kind == .data }.map { key -> AdminValue in
+            [
+                "epoch": .integer(Int64(key.epoch)),
+                "created_at": .integer(Int64(clamping: key.createdMilliseconds)),
+                "files": .integer(files[key.epoch]?.count ?? 0),
+                "bytes": .integer(files[key.epoch]?.bytes ?? 0),
+                "current": .bool(key.epoch == current.epoch),
+            ]
+        }
+        let cluster = node.keys.ring
+        return [
+            "generation": .integer(Int64(ring.generation)),
+            "current_data_epoch": .integer(Int64(current.epoch)),
+            "rotation_days": .integer(Int64(days)),
+            "next_rotation_at": .integer(Int64(clamping: due.milliseconds)),
+            "data_epochs": .array(epochs),
+            "cluster": .string(cluster.clusterName),
+            "cluster_generation": .integer(Int64(cluster.generation)),
+            "wrap_epochs": .array(wrapEpochs(of: cluster)),
+        ]
+    }
+
+    private func wrapEpochs(of ring: ClusterRing) -> [AdminValue] {
+        let current = ring.wrapper.epoch
+        return ring.epochs.map { held in
+            [
+                "epoch": .integer(Int64(held.epoch.number)),
+                "fingerprint": .string(held.epoch.fingerprintText),
+                "created_at": .integer(Int64(clamping: held.createdMilliseconds)),
+                "in_use": .bool(held.state == .inUse),
+                "current": .bool(held.epoch == current),
+            ]
+        }
+    }
+}
+
+extension DataKeyring {
+    /// Takes over a key of the node's ring.
+    func add(_ key: RingKey) throws {
+        try key.secret.withExposedBytes { bytes in try add(epoch: key.epoch, key: bytes) }
+    }
+}

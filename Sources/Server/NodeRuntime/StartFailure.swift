@@ -1,0 +1,173 @@
+import Encryption
+package import KeyValue
+import LogFiles
+import MessageLog
+import MultiRaft
+package import Partitions
+import Primitives
+import RocksKeyValue
+
+/// Why the node does not start: one line with a code from the catalogue.
+package struct StartFailure: Error, CustomStringConvertible {
+    package var code: String
+    package var exitStatus: Int32
+    private var cause: String
+    /// What is to be done, where that depends on who else has the data.
+    private var wayOut: String?
+
+    package var message: String { wayOut.map { "\(cause). \($0)" } ?? cause }
+    package var description: String { "\(code): \(message)" }
+
+    package init(_ code: String, _ cause: String, wayOut: String? = nil, exitStatus: Int32) {
+        self.code = code
+        self.cause = cause
+        self.wayOut = wayOut
+        self.exitStatus = exitStatus
+    }
+
+    package init(_ error: any Error) {
+        switch error {
+        case let error as StartFailure: self = error
+        case let error as KeyError:
+            self.init(error.code.rawValue, error.fullMessage, exitStatus: error.exitStatus)
+        case let error as StoreError: self.init(error)
+        case LogError.store(let error): self.init(error)
+        case LogError.damaged(let partition, let index, let why):
+            self.init(
+                "E-LOG-CORRUPT",
+                "Log entry \(index) of partition \(partition) is corrupt: \(why)",
+                wayOut: Self.byBackup,
+                exitStatus: 74
+            )
+        case NodeError.logsLost(let findings): self.init(lost: findings)
+        case NodeError.onlyVoterLost(let findings, copiesAt: let other):
+            self.init(
+                "E-CLUSTER-VOTER",
+                "This node is the only voter, and it has lost acknowledged writes in "
+                    + "\(findings.count) partitions. Node \(other) has replicas of them. Run "
+                    + "`warbler cluster recover` on that node. Nothing was deleted on this node.",
+                exitStatus: 74
+            )
+        case let error as LogDamage: self.init(lost: error.findings, files: error.files)
+        case let error as LogTableDamage:
+            self.init(
+                "E-DISK-CORRUPT",
+                "A table file of the log database is corrupt (\(error.error.message)). "
+                    + "Nothing was changed",
+                wayOut: Self.byBackup,
+                exitStatus: 74
+            )
+        case let error as LogDatabaseMissing:
+            self.init(
+                "E-DISK-CORRUPT",
+                "\(error.path)/CURRENT is missing, although this node has stored log "
+                    + "entries there. Nothing was changed. Restore the original contents of the "
+                    + "directory.",
+                exitStatus: 74
+            )
+        case is DiskStalled:
+            self.init(
+                "E-DISK-STALLED",
+                "A sync of the log did not complete within 20 seconds. Check the disk.",
+                exitStatus: 74
+            )
+        case is HostStalled:
+            self.init(
+                "E-NODE-STALLED",
+                "The Raft scheduler thread has made no progress for 20 seconds.",
+                exitStatus: 74
+            )
+        case let error as RolledBackDisks:
+            self.init(
+                "E-NODE-ROLLBACK",
+                "Another node has seen a later state of this node than its data directory "
+                    + "contains (boot epoch \(error.start)). Either the directory was rolled "
+                    + "back to an older copy, or a second process is running on a copy of it. "
+                    + "Stop any such process, then start this node again.",
+                exitStatus: 74
+            )
+        case let error as UnfoldableRecord:
+            self.init(
+                "E-LOG-CORRUPT",
+                "Log entry \(error.index) of partition \(error.partition) is corrupt and "
+                    + "has not been applied to the state store",
+                wayOut: Self.byBackup,
+                exitStatus: 74
+            )
+        case let error as DecodeError:
+            self.init(
+                "E-LOG-UNREADABLE",
+                "This release cannot decode a log entry or a row of the state store: \(error)",
+                exitStatus: 74
+            )
+        case let error as RowsBehindLog:
+            self.init(
+                "E-LOG-TRUNCATED",
+                "The log of partition \(error.partition) starts after entry \(error.base), "
+                    + "but the state store has not applied all entries up to that point",
+                wayOut: Self.byBackup,
+                exitStatus: 74
+            )
+        case let error as UnreadableChange:
+            self.init(
+                "E-NODE-VERSION",
+                "Log entry \(error.index) of partition \(error.partition) contains a "
+                    + "membership change that this release does not support: \(error.reason)",
+                exitStatus: 78
+            )
+        default: self.init("E-NODE-START", "\(error)", exitStatus: 74)
+        }
+    }
+
+    private static let byBackup =
+        "Run `warbler log verify` to list the affected entries. Then restore a backup with "
+        + "`Deploy/run --restore`, or run `warbler log accept-loss` to continue without "
+        + "those entries."
+
+    /// Why a partition is out of service. Nobody is sent to a backup for what is on its way.
+    package init(_ fault: PartitionFault) {
+        self.init(fault.cause)
+        guard fault.isShared else { return }
+        wayOut =
+            "This node is copying the data from other nodes. Run `warbler cluster status` to "
+            + "see the progress."
+    }
+
+    private init(lost findings: [LogFinding], files: [DatabaseCopy.Damage] = []) {
+        var code = "E-LOG-CORRUPT"
+        var texts: [String] = []
+        for finding in findings {
+            switch finding.verdict {
+            case .clean: continue
+            case .hole(let indexes):
+                let first = indexes.first.map { "\($0)" } ?? "?"
+                texts.append("partition \(finding.partition): log entry \(first) is corrupt")
+            case .amnesia(let why):
+                if why != .markMissing || code == "E-LOG-CORRUPT" {
+                    code = why == .markMissing ? "E-NODE-WATERMARK" : "E-LOG-TRUNCATED"
+                }
+                texts.append("partition \(finding.partition): \(why)")
+            }
+        }
+        texts = files.map { "log/\($0) (no data is lost if you restore this file)" } + texts
+        let shown = texts.prefix(3).joined(separator: "; ")
+        let more = texts.count > 3 ? "; and \(texts.count - 3) more" : ""
+        self.init(
+            code,
+            "The log failed verification: " + shown + more,
+            wayOut: Self.byBackup,
+            exitStatus: 74
+        )
+    }
+
+    package init(_ error: StoreError) {
+        switch error.code {
+        case .wrongKey: self.init("E-KEY-MISMATCH", error.message, exitStatus: 78)
+        case .unknownEpoch: self.init("E-KEY-UNKNOWN-EPOCH", error.message, exitStatus: 78)
+        case .plaintext: self.init("E-KEY-PLAINTEXT-FILE", error.message, exitStatus: 78)
+        case .noSpace: self.init("E-DISK-FULL", error.message, exitStatus: 74)
+        case .ioError: self.init("E-DISK-IO", error.message, exitStatus: 74)
+        default: self.init("E-DISK-CORRUPT", error.description, exitStatus: 74)
+        }
+    }
+}

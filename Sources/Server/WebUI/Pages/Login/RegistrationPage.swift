@@ -1,0 +1,114 @@
+import Accounts
+import GatewayCore
+import HTTPService
+import Homeserver
+import Identity
+import MatrixModel
+import Primitives
+
+/// Makes an account on the way into a client, where the server's settings let people do that.
+extension Endpoint {
+    static let registrationForm = Endpoint(
+        .post,
+        "/warbler/register",
+        prefixes: ["/_matrix/client/unstable"],
+        by: .anyone,
+        body: .filter,
+        work: .page { call in
+            let fields = try OAuthFields(call.request.formItems)
+            var login = try call.loginUnderWay(fields["login"])
+            guard fields["answer"] == "register" else {
+                return try await call.nextPage(of: login)
+            }
+            try call.admit(.person)
+            do {
+                login.person = try await call.register(by: fields, fields["login"] ?? "")
+                return try await call.nextPage(of: login)
+            } catch {
+                let problem = call.gateway.explanation(of: error, call.request.template)
+                return call.registrationPage(login, fields["user"] ?? "", problem)
+            }
+        }
+    )
+}
+
+extension AccountCall {
+    func registrationPage(
+        _ login: PageLogin,
+        _ name: String = "",
+        _ problem: MatrixError? = nil
+    ) -> HTTPResponse {
+        let asksForToken = if case .token = settings.registration { true } else { false }
+        return form(of: login).registration(
+            name: name,
+            asksForToken: asksForToken,
+            problem: problem
+        ).saying(whenToRetry: problem)
+    }
+
+    /// - Parameter form: sealed: whoever sends it again makes no second account.
+    fileprivate func register(
+        by fields: OAuthFields,
+        _ form: String
+    ) async throws -> ProvenPerson {
+        try gateway.limit(.loginPerAddress, ByteString(request.remoteAddress.network.description))
+        switch settings.registration {
+        case .closed: throw MatrixError.forbidden("Registration is disabled on this server")
+        case .open: break
+        case .token(let expected):
+            guard Call.isEqual(fields["token"] ?? "", expected) else {
+                throw MatrixError(.unauthorized, "Invalid registration token")
+            }
+        }
+        let user = try base.newUser(fields["user"] ?? "")
+        let password = fields["password"] ?? ""
+        try settings.checkNewPassword(password)
+        let network = ByteString(request.remoteAddress.network.description)
+        try gateway.limit(.registration, network)
+        let create = CreateAccount(
+            userID: user,
+            passwordHash: try await accounts.passwords.hash(password, from: site),
+            isAdministrator: false,
+            device: nil
+        )
+        let command = Command(
+            id: CommandID(of: Array("register \(user) \(form)".utf8)),
+            answerLifetime: InteractiveSessions.lifetime,
+            action: .createAccount(create)
+        )
+        _ = try await gateway.perform(command, in: partition(of: user))
+        return ProvenPerson(userID: user, passwordVersion: 0, provenAt: time)
+    }
+}
+
+extension LoginForm {
+    func registration(name: String, asksForToken: Bool, problem: MatrixError?) -> HTTPResponse {
+        let wrong = wrong(problem)
+        let token: HTML =
+            asksForToken
+            ? """
+            <label for="token">\(words.token)</label>
+            <input id="token" name="token" autocomplete="off" autocapitalize="none" spellcheck="false" required>
+            """ : ""
+        return page(
+            words.register,
+            status: problem?.status ?? 200,
+            """
+            <h1>\(words.registerOn.filled(with: server))</h1>
+            \(reason)
+            <form method="post" action="register">
+            \(wrong.note)
+            <label for="user">\(words.userName)</label>
+            <input id="user" name="user" value="\(name)" autocomplete="username" autocapitalize="none" \
+            spellcheck="false" required autofocus\(wrong.field)>
+            <label for="password">\(words.newPassword)</label>
+            <input id="password" name="password" type="password" autocomplete="new-password" required\(wrong.field)>
+            \(token)
+            \(carried)
+            <button name="answer" value="register">\(words.register)</button>
+            <button name="answer" value="back" class="quiet" formnovalidate>\(words.haveAccount)</button>
+            </form>
+            """
+        )
+    }
+}

@@ -1,0 +1,93 @@
+import Accounts
+import Encryption
+import GatewayCore
+import HTTPService
+import Identity
+import MatrixModel
+import Platform
+import Primitives
+
+/// The login page for clients from before OAuth
+/// (<https://spec.matrix.org/v1.19/client-server-api/#client-login-via-sso>), and for what they ask to have confirmed.
+extension Endpoint {
+    static let singleSignOn = Endpoint(.get, "/login/sso/redirect", by: .anyone, work: .toSSO)
+
+    /// There is one way in for all.
+    static let namedSingleSignOn = Endpoint(
+        .get,
+        "/login/sso/redirect/{idpId}",
+        by: .anyone,
+        work: .toSSO
+    )
+
+    static let olderLoginPage = Endpoint(
+        .get,
+        "/warbler/sso",
+        prefixes: ["/_matrix/client/unstable"],
+        by: .anyone,
+        work: .page { call in
+            let text = try OAuthFields(call.request.queryItems).need("redirectUrl")
+            guard let address = RedirectAddress(olderClient: text) else {
+                throw OAuthRefusal(.invalidRequest, "redirectUrl is not an allowed redirect URL")
+            }
+            return try await call.beginLogin(for: .olderClient(address), in: PageLanguage(call))
+        }
+    )
+
+    /// <https://spec.matrix.org/v1.19/client-server-api/#fallback>
+    static let confirmationPage = Endpoint(
+        .get,
+        "/auth/{authType}/fallback/web",
+        by: .anyone,
+        work: .page { call in
+            guard call.path("authType") == Challenge.Stage.loginPage.rawValue else {
+                throw OAuthRefusal(.invalidRequest, "This authentication type has no fallback page")
+            }
+            let session = try OAuthFields(call.request.queryItems).need("session")
+            return Page.redirect(
+                to: PercentEncoding.add(
+                    [("session", session)],
+                    to: (call.settings.oauth?.issuer ?? "") + "confirm"
+                )
+            )
+        }
+    )
+
+    static let confirmPage = Endpoint(
+        .get,
+        "/warbler/confirm",
+        prefixes: ["/_matrix/client/unstable"],
+        by: .anyone,
+        work: .page { call in
+            let session = try OAuthFields(call.request.queryItems).need("session")
+            guard
+                let request = call.accounts.interactive.request(
+                    of: session,
+                    now: call.time
+                ), let userID = request.userID
+            else { throw PageProblem.linkIsOver }
+            let confirmation = PageLogin.Confirmation(
+                userID: userID,
+                name: Array(session.utf8),
+                action: request.action
+            )
+            return try await call.beginLogin(
+                for: .confirmation(confirmation),
+                in: PageLanguage(call)
+            )
+        }
+    )
+}
+
+extension EndpointWork where Services == AccountService {
+    /// The page's forms lead to where it lies.
+    fileprivate static let toSSO = Self.page { call in
+        let address = try OAuthFields(call.request.queryItems).need("redirectUrl")
+        return Page.redirect(
+            to: PercentEncoding.add(
+                [("redirectUrl", address)],
+                to: (call.settings.oauth?.issuer ?? "") + "sso"
+            )
+        )
+    }
+}

@@ -1,0 +1,480 @@
+import Glibc
+import Primitives
+import Yams
+
+extension Configuration {
+    /// Defaults, then the file, then `WARBLER_SECTION__KEY` variables, then `overrides`
+    /// (dotted keys from the command line); the later one wins.
+    ///
+    /// - Parameters:
+    ///   - file: a YAML file; nil for defaults alone. Its folder is where relative paths start.
+    ///   - environment: Names without `__`, such as `WARBLER_ROOT_KEY`, are ignored unless they are
+    ///     the name of a setting with a single underscore as the separator.
+    /// - Throws: everything that is wrong, at once.
+    package static func load(
+        file: String?,
+        environment: [String: String] = [:],
+        overrides: [(key: String, value: String)] = []
+    ) throws(ConfigurationErrors) -> Configuration {
+        var loader = ConfigurationLoader()
+        if let file { loader.read(file: file) }
+        return try loader.finish(
+            environment,
+            overrides,
+            folder: file.map(folderName) ?? "."
+        )
+    }
+
+    /// The same for text at hand, called `name` in complaints.
+    package static func load(
+        yaml: String,
+        named name: String,
+        environment: [String: String] = [:],
+        overrides: [(key: String, value: String)] = []
+    ) throws(ConfigurationErrors) -> Configuration {
+        var loader = ConfigurationLoader()
+        loader.read(yaml: yaml, named: name)
+        return try loader.finish(environment, overrides, folder: ".")
+    }
+}
+
+/// Collects values and complaints from the three sources.
+struct ConfigurationLoader {
+    var configuration = Configuration()
+    private(set) var errors: [ConfigurationError] = []
+    /// Where each key was last set, for complaints that join several values.
+    private var places: [String: String] = [:]
+
+    // MARK: The file
+
+    mutating func read(file: String) {
+        switch readText(file) {
+        case .failure(let problem): complain(file, problem.message)
+        case .success(let text): read(yaml: text, named: file)
+        }
+    }
+
+    mutating func read(yaml text: String, named file: String) {
+        let root: Node?
+        do {
+            root = try Yams.compose(yaml: text)
+        } catch {
+            complain(yamlPlace(error, file), yamlMessage(error))
+            return
+        }
+        guard let root, !isNull(root) else { return }
+        guard let sections = root.mapping else {
+            complain(
+                place(root, file),
+                "the file must be a YAML mapping of sections such as `server:`"
+            )
+            return
+        }
+        let lists = ConfigurationSchema.lists
+        let known = ConfigurationSchema.allSections.map(\.name) + lists.map(\.name)
+        for (key, value) in sections {
+            let name = key.string ?? "?"
+            if let list = lists.first(where: { $0.name == name }) {
+                read(list, value, file: file)
+            } else if known.contains(name) {
+                readSection(name, value, file: file)
+            } else {
+                complain(
+                    place(key, file),
+                    "unknown section `\(name)`",
+                    nearest: nearestWord(to: name, among: known)
+                )
+            }
+        }
+    }
+
+    private mutating func readSection(_ section: String, _ node: Node, file: String) {
+        if isNull(node) { return }
+        guard let mapping = node.mapping else {
+            complain(place(node, file), "`\(section)` must be a mapping of keys to values")
+            return
+        }
+        for (key, value) in mapping {
+            set("\(section).\(key.string ?? "?")", raw(value), at: place(key, file))
+        }
+    }
+
+    private mutating func read(_ list: ListSection, _ node: Node, file: String) {
+        if isNull(node), list.isEmptyAllowed { return }
+        guard let items = node.sequence, !items.isEmpty || list.isEmptyAllowed else {
+            let least = list.isEmptyAllowed ? "" : " with at least one entry"
+            complain(place(node, file), "`\(list.name)` must be a list\(least)")
+            return
+        }
+        list.clear(&configuration)
+        for (index, item) in items.enumerated() {
+            list.append(&configuration)
+            places["\(list.name).\(index)"] = place(item, file)
+            guard let mapping = item.mapping else {
+                complain(
+                    place(item, file),
+                    "an entry of `\(list.name)` must be a mapping of keys to values"
+                )
+                continue
+            }
+            for (key, value) in mapping {
+                set("\(list.name).\(index).\(key.string ?? "?")", raw(value), at: place(key, file))
+            }
+        }
+    }
+
+    // MARK: Environment and flags
+
+    private mutating func apply(environment: [String: String]) {
+        let prefix = "WARBLER_"
+        for (name, value) in environment.sorted(by: { $0.key < $1.key }) {
+            guard name.hasPrefix(prefix) else { continue }
+            let words = separated(String(name.dropFirst(prefix.count)).lowercased(), by: "__")
+            guard words.count > 1 else {
+                for key in settableKeys
+                where key.replacing(".", with: "_") == words[0]
+                    && name != configuration.keys.variable
+                {
+                    let meant = prefix + key.replacing(".", with: "__").uppercased()
+                    complain(
+                        name,
+                        "this environment variable has no effect. To set `\(key)`, rename the variable to \(meant)."
+                    )
+                }
+                continue
+            }
+            let (key, before) = (words.joined(separator: "."), configuration)
+            set(key, plain(value), at: name)
+            // An unset variable in a deployment template must not switch a setting off.
+            if value.isEmpty, configuration != before {
+                complain(
+                    name,
+                    "an empty value would clear `\(key)`. Remove the variable, or set it to null."
+                )
+            }
+        }
+    }
+
+    /// Every key that can be set now, including those of the next entry of each list.
+    private var settableKeys: [String] {
+        ConfigurationSchema.lists.reduce(Array(ConfigurationSchema.settings.keys)) { keys, list in
+            keys
+                + (0...list.count(configuration)).flatMap { index in
+                    list.keys.map { "\(list.name).\(index).\($0)" }
+                }
+        }
+    }
+
+    private mutating func apply(overrides: [(key: String, value: String)]) {
+        for (key, value) in overrides { set(key, plain(value), at: "--set \(key)") }
+    }
+
+    private mutating func set(_ key: String, _ value: RawValue, at place: String) {
+        if let list = ConfigurationSchema.lists.first(where: { key.hasPrefix($0.name + ".") }) {
+            return setEntry(of: list, key, value, at: place)
+        }
+        guard let setting = ConfigurationSchema.settings[key] else {
+            complainUnknown(key, at: place)
+            return
+        }
+        do throws(SettingProblem) {
+            try setting.apply(&configuration, value)
+            places[key] = place
+        } catch {
+            complain(place, "`\(key)` \(error.message)")
+        }
+    }
+
+    private mutating func setEntry(
+        of list: ListSection,
+        _ key: String,
+        _ value: RawValue,
+        at place: String
+    ) {
+        let name = list.name
+        let words = key.split(separator: ".")
+        guard words.count == 3, let index = Int(words[1]), index >= 0 else {
+            complain(
+                place,
+                "`\(key)` must have the form \(name).INDEX.KEY, where INDEX starts at 0"
+            )
+            return
+        }
+        guard index <= list.count(configuration) else {
+            complain(
+                place,
+                "`\(name).\(index)` would leave a gap in the list. Number the entries consecutively from 0."
+            )
+            return
+        }
+        if index == list.count(configuration) { list.append(&configuration) }
+        places["\(name).\(index)"] = places["\(name).\(index)"] ?? place
+        guard let setting = list.keys.firstIndex(of: String(words[2])) else {
+            complain(
+                place,
+                "unknown key `\(words[2])` in an entry of `\(name)`",
+                nearest: nearestWord(to: String(words[2]), among: list.keys)
+            )
+            return
+        }
+        do throws(SettingProblem) {
+            try list.apply(&configuration, index, setting, value)
+        } catch {
+            complain(place, "`\(key)` \(error.message)")
+        }
+    }
+
+    private mutating func complainUnknown(_ key: String, at place: String) {
+        // A slip inside the right section is likelier than a similar key elsewhere.
+        let section = key.prefix { $0 != "." } + "."
+        let all = ConfigurationSchema.settings.keys.sorted()
+        let near =
+            nearestWord(to: key, among: all.filter { $0.hasPrefix(section) })
+            ?? nearestWord(to: key, among: all)
+        complain(place, "unknown setting `\(key)`", nearest: near)
+    }
+
+    mutating func complain(_ place: String, _ message: String, nearest: String? = nil) {
+        errors.append(ConfigurationError(place: place, message: message, nearest: nearest))
+    }
+
+    /// Where a key was set last, or the key itself.
+    func whereSet(_ key: String) -> String { places[key] ?? key }
+
+    // MARK: Rules over several values
+
+    mutating func finish(
+        _ environment: [String: String],
+        _ overrides: [(key: String, value: String)],
+        folder: String
+    ) throws(ConfigurationErrors) -> Configuration {
+        apply(environment: environment)
+        apply(overrides: overrides)
+        checkTogether(folder: folder)
+        if !errors.isEmpty { throw ConfigurationErrors(errors: errors) }
+        return configuration
+    }
+
+    /// Resolves paths and secrets and checks what one value alone cannot tell.
+    private mutating func checkTogether(folder: String) {
+        resolvePaths(folder: folder)
+        checkRegistration()
+        checkCalls()
+        checkProviders()
+        checkLDAP()
+        checkListeners()
+        checkKeys()
+        checkSecuritySettings()
+        let storage = configuration.storage
+        if storage.reserveCriticalBytes > storage.reserveLowBytes {
+            complain(
+                places["storage.reserve_critical_bytes"] ?? places["storage.reserve_low_bytes"]
+                    ?? "storage",
+                "`storage.reserve_critical_bytes` must not exceed `storage.reserve_low_bytes`"
+            )
+        }
+    }
+
+    private mutating func resolvePaths(folder: String) {
+        func resolved(_ path: String) -> String {
+            path.hasPrefix("/") || folder == "." ? path : "\(folder)/\(path)"
+        }
+        configuration.data.directory = resolved(configuration.data.directory)
+        configuration.keys.path = resolved(configuration.keys.path)
+        configuration.logging.file = configuration.logging.file.map(resolved)
+        configuration.admin.socketPath = configuration.admin.socketPath.map(resolved)
+        configuration.server.registrationTokenFile =
+            configuration.server.registrationTokenFile.map(resolved)
+        configuration.calls.turnSecretFile = configuration.calls.turnSecretFile.map(resolved)
+        for index in configuration.openIDProviders.indices {
+            configuration.openIDProviders[index].clientSecretFile =
+                configuration.openIDProviders[index].clientSecretFile.map(resolved)
+        }
+        configuration.audit.syslogAuthorityFile = configuration.audit.syslogAuthorityFile.map(
+            resolved
+        )
+        configuration.audit.syslogIdentityFile = configuration.audit.syslogIdentityFile.map(
+            resolved
+        )
+        configuration.ldap.authorityFile = configuration.ldap.authorityFile.map(resolved)
+        configuration.ldap.bindPasswordFile = configuration.ldap.bindPasswordFile.map(resolved)
+        for index in configuration.listen.indices {
+            configuration.listen[index].tlsCertificateFile =
+                configuration.listen[index].tlsCertificateFile.map(resolved)
+            configuration.listen[index].tlsKeyFile =
+                configuration.listen[index].tlsKeyFile.map(resolved)
+        }
+        // sockaddr_un holds 108 bytes with the closing zero.
+        if configuration.adminSocketPath.utf8.count > 107 {
+            complain(
+                places["admin.socket_path"] ?? places["data.directory"] ?? "admin.socket_path",
+                "the path of the admin socket exceeds the limit of 107 bytes. Set `admin.socket_path` "
+                    + "to a shorter path."
+            )
+        }
+    }
+
+    private mutating func checkRegistration() {
+        let server = configuration.server
+        let place = places["server.registration_token_file"] ?? "server.registration_token_file"
+        if let file = server.registrationTokenFile, server.registration == .token {
+            if server.registrationToken != nil {
+                complain(
+                    place,
+                    "set either `server.registration_token` or `server.registration_token_file`, not both"
+                )
+                return
+            }
+            if let token = firstLine(of: file, place) {
+                configuration.server.registrationToken = token
+            }
+        } else if server.registration == .token, server.registrationToken == nil {
+            complain(
+                places["server.registration"] ?? "server.registration",
+                "`server.registration: token` requires `server.registration_token` or "
+                    + "`server.registration_token_file`"
+            )
+        }
+    }
+
+    /// Of a file that only its owner may read. Nil, and a complaint, where there is none.
+    mutating func firstLine(of file: String, _ place: String) -> Secret? {
+        if isReadableByOthers(file) {
+            complain(
+                place,
+                "the secret file \(file) is accessible to other users. Run `chmod 600 \(file)`."
+            )
+        }
+        switch readText(file) {
+        case .failure(let problem): complain(place, problem.message)
+        case .success(let text):
+            let line = String(text.prefix { !$0.isNewline })
+            if !line.isEmpty { return Secret(line) }
+            complain(place, "the first line of \(file) is empty. Put the secret on the first line.")
+        }
+        return nil
+    }
+
+    private mutating func checkCalls() {
+        let calls = configuration.calls
+        let place = places["calls.turn_shared_secret_file"] ?? "calls.turn_shared_secret_file"
+        if let file = calls.turnSecretFile {
+            guard calls.turnSecret == nil else {
+                return complain(
+                    place,
+                    "set either `calls.turn_shared_secret` or `calls.turn_shared_secret_file`, not both"
+                )
+            }
+            configuration.calls.turnSecret = firstLine(of: file, place)
+        } else if !calls.turnURIs.isEmpty, calls.turnSecret == nil {
+            complain(
+                places["calls.turn_uris"] ?? "calls.turn_uris",
+                "`calls.turn_uris` requires `calls.turn_shared_secret` or `calls.turn_shared_secret_file`"
+            )
+        }
+    }
+
+    private mutating func checkListeners() {
+        for (index, listener) in configuration.listen.enumerated() {
+            let place = places["listen.\(index)"] ?? "listen.\(index)"
+            if (listener.tlsCertificateFile == nil) != (listener.tlsKeyFile == nil) {
+                complain(place, "TLS requires both `tls_certificate_file` and `tls_key_file`")
+            } else if !listener.usesTLS, !listener.isLoopback, !listener.behindProxy {
+                complain(
+                    place,
+                    "plain HTTP is not allowed on \(listener.address), which is not a loopback address. "
+                        + "Set `tls_certificate_file` and `tls_key_file`, or set `behind_proxy: true` "
+                        + "if a reverse proxy terminates TLS."
+                )
+            }
+            if listener.behindProxy, configuration.network.trustedProxies.isEmpty {
+                complain(
+                    place,
+                    "`behind_proxy` requires the proxy's address in `network.trusted_proxies`. "
+                        + "Otherwise, all users would share the rate limits of one address."
+                )
+            }
+            for earlier in configuration.listen[..<index]
+            where earlier.address == listener.address && earlier.port == listener.port
+                && listener.port != 0
+            {
+                complain(
+                    place,
+                    "\(listener.address) port \(listener.port) appears twice in `listen`. Remove one entry."
+                )
+            }
+        }
+    }
+
+    private mutating func checkKeys() {
+        if configuration.keys.provider == .exec, configuration.keys.command.isEmpty {
+            complain(
+                places["keys.provider"] ?? "keys.provider",
+                "`keys.provider: exec` requires `keys.command`, a list of a program and its arguments"
+            )
+        }
+    }
+}
+
+// MARK: - YAML nodes
+
+private func raw(_ node: Node) -> RawValue {
+    if isNull(node) { return .null }
+    if let scalar = node.scalar { return .scalar(scalar.string) }
+    if let items = node.sequence { return .list(items.map(raw)) }
+    return .mapping
+}
+
+/// Parses a YAML list such as `[a, "b, c"]`. Returns nil if `text` is not a list.
+func parseList(_ text: String) -> RawValue? {
+    guard let node = try? Yams.compose(yaml: text), node.sequence != nil else { return nil }
+    return raw(node)
+}
+
+private func isNull(_ node: Node) -> Bool {
+    guard let scalar = node.scalar, scalar.style == .plain || scalar.style == .any else {
+        return false
+    }
+    return ["", "~", "null", "Null", "NULL"].contains(scalar.string)
+}
+
+/// The value of a variable or flag: text, or nothing.
+private func plain(_ text: String) -> RawValue {
+    text.isEmpty || text == "null" ? .null : .scalar(text)
+}
+
+private func place(_ node: Node, _ file: String) -> String {
+    node.mark.map { "\(file):\($0.line)" } ?? file
+}
+
+private func yamlPlace(_ error: any Error, _ file: String) -> String {
+    switch error as? YamlError {
+    case .scanner(_, _, let mark, _), .parser(_, _, let mark, _), .composer(_, _, let mark, _):
+        "\(file):\(mark.line)"
+    case .duplicatedKeysInMapping(_, let context): "\(file):\(context.mark.line)"
+    default: file
+    }
+}
+
+private func yamlMessage(_ error: any Error) -> String {
+    switch error as? YamlError {
+    case .scanner(_, let problem, _, _), .parser(_, let problem, _, _),
+        .composer(_, let problem, _, _):
+        "invalid YAML: \(problem)"
+    case .duplicatedKeysInMapping(let keys, _):
+        "duplicate keys in a mapping: \(keys.sorted().joined(separator: ", "))"
+    case .reader: "invalid YAML: the file is not valid UTF-8"
+    default: "invalid YAML"
+    }
+}
+
+private func separated(_ text: String, by separator: String) -> [String] {
+    var words: [String] = []
+    var rest = Substring(text)
+    while let range = rest.firstRange(of: separator) {
+        words.append(String(rest[..<range.lowerBound]))
+        rest = rest[range.upperBound...]
+    }
+    words.append(String(rest))
+    return words
+}

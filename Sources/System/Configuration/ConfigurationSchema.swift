@@ -1,0 +1,530 @@
+import Primitives
+
+/// Every key there is, in the order of the printed file. The documentation is what a person reads
+/// in `warblerd --print-default-config`; each value has its unit in its name or there.
+package enum ConfigurationSchema {
+    package struct Section: Sendable {
+        package let name: String
+        package let documentation: String
+        package let settings: [Setting<Configuration>]
+    }
+
+    package static let sections: [Section] = [
+        server, network, push, data, keys, partitions, cluster, storage, passwords, ldap, audit,
+        limits, rateLimits, calls, media, logging, metrics, admin,
+    ]
+
+    /// The documented sections and the hidden `testing` section.
+    static let allSections = sections + [testing]
+
+    package static let settings: [String: Setting<Configuration>] = Dictionary(
+        uniqueKeysWithValues: allSections.flatMap(\.settings).map { ($0.path, $0) }
+    )
+
+    /// Sections with an entry for each thing of their kind.
+    package static let lists: [ListSection] = [listeners, openIDProviders]
+
+    private static let listeners = ListSection(
+        "listen",
+        after: "server",
+        \.listen,
+        of: Configuration.Listener(),
+        isEmptyAllowed: false,
+        """
+        The addresses on which this node accepts client connections. At least one entry is
+        required. Plain HTTP is allowed only on loopback addresses. Any other address
+        requires either a TLS certificate and key, or `behind_proxy: true`.
+        """,
+        [
+            .text(
+                "address",
+                \.address,
+                "The IP address to listen on, or localhost. Use 0.0.0.0 for all IPv4 interfaces."
+            ) {
+                text throws(SettingProblem) in
+                guard text == "localhost" || IPAddress(host: text) != nil else {
+                    throw SettingProblem(
+                        message: "must be an IP address or localhost, not \"\(text)\""
+                    )
+                }
+            },
+            .integer(
+                "port",
+                \.port,
+                0...65_535,
+                """
+                The TCP port. With 0, the operating system chooses a free port, and the server
+                writes the port number to its log.
+                """
+            ),
+            .flag(
+                "behind_proxy",
+                \.behindProxy,
+                """
+                Allows plain HTTP on an address other than loopback. Enable this only if a reverse
+                proxy terminates TLS, and add the proxy to `network.trusted_proxies`. Traffic
+                between the proxy and this node is not encrypted.
+                """
+            ),
+            .optionalText(
+                "tls_certificate_file",
+                \.tlsCertificateFile,
+                """
+                A PEM file with the TLS certificate, followed by its intermediate certificates.
+                All TLS listeners must use the same certificate and key. SIGHUP reloads both
+                files. With null, the listener serves plain HTTP.
+                """
+            ),
+            .optionalText(
+                "tls_key_file",
+                \.tlsKeyFile,
+                """
+                A PEM file with the private key of the certificate. Make the file accessible only
+                to its owner (mode 0600).
+                """
+            ),
+        ]
+    )
+
+    private static let server = Section(
+        name: "server",
+        documentation: "The identity of the homeserver and its policies for accounts and rooms.",
+        settings: [
+            .text(
+                "server.name",
+                \.server.name,
+                """
+                The Matrix server name, which is the part after the colon in user IDs
+                (@alice:example.org). You CANNOT change the name after the data directory has been
+                created, because IDs and signatures contain it.
+                """,
+                check: checkServerName
+            ),
+            .optionalText(
+                "server.public_base_url",
+                \.server.publicBaseURL,
+                """
+                The URL at which clients reach this server, without a trailing slash, for example
+                https://chat.example.org. An https:// URL (or an http:// URL on localhost) enables
+                the login page, which OAuth 2.0 login, MFA and OIDC require. With null, there is
+                no login page, and clients log in with a password only.
+                """,
+                check: checkBaseURL
+            ),
+            .choice(
+                "server.default_room_version",
+                \.server.defaultRoomVersion,
+                """
+                The Matrix room version of a new room if the client does not request one, from "3"
+                to "12".
+                """
+            ),
+            .choice(
+                "server.registration",
+                \.server.registration,
+                """
+                Controls whether users can register their own accounts.
+                  closed: Registration is disabled. Use `warbler user create` instead.
+                  token: Registration requires the registration token.
+                  open: Any client that can reach the server can register. This attracts spam on
+                    the public Internet.
+                """
+            ),
+            .secret(
+                "server.registration_token",
+                \.server.registrationToken,
+                """
+                The shared token that users must enter when `registration` is token. Prefer
+                `registration_token_file`, which keeps the secret out of this file.
+                """
+            ),
+            .optionalText(
+                "server.registration_token_file",
+                \.server.registrationTokenFile,
+                """
+                A file whose first line is the registration token. The file must be accessible
+                only to its owner (mode 0600). Do not set both this setting and
+                `registration_token`.
+                """
+            ),
+            .integer(
+                "server.refreshable_access_token_lifetime_seconds",
+                \.server.accessTokenSeconds,
+                5...2_592_000,
+                """
+                The lifetime of an access token that is issued together with a refresh token. A
+                shorter lifetime limits how long a stolen access token is useful. Some clients
+                refresh a minute before expiry, so avoid values near or below 60. Access tokens of
+                clients that do not use refresh tokens remain valid until logout.
+                """
+            ),
+            .choice(
+                "server.mfa_required_for",
+                \.server.secondFactorFor,
+                """
+                Selects the users who must use multi-factor authentication (MFA, also called
+                two-factor authentication). The second factor is a passkey or an authenticator
+                app.
+                  none: MFA is optional for all users.
+                  administrators: MFA is required for every role except user and bot.
+                  all: MFA is required for all users.
+                  auto: The same as `administrators` if the login page is enabled. Otherwise, the
+                    same as `none`, and the server logs a warning.
+                MFA requires the login page (see `public_base_url`). Without the login page, the
+                server refuses to start if the value is `administrators` or `all`. Users who need
+                a second factor and have none must enrol at their next login. To list users
+                without a second factor, run `warbler user list --without-mfa`.
+                """
+            ),
+            .choice(
+                "server.encrypt_new_rooms",
+                \.server.encryptNewRooms,
+                """
+                Selects the new rooms in which the server enables end-to-end encryption even if
+                the client does not request it. Existing rooms are not affected. Stored data is
+                always encrypted at rest, regardless of this setting.
+                  off: The client decides. Most clients encrypt rooms that are not public.
+                  dm: Direct messages.
+                  private: Direct messages and all other rooms that are not public.
+                  all: All rooms.
+                """
+            ),
+            .flag(
+                "server.public_room_directory",
+                \.server.directoryWithoutLogin,
+                """
+                Allows clients to read the room directory (the list of published rooms) without
+                logging in. With false, only logged-in users can read it.
+                """
+            ),
+            .flag(
+                "server.public_profiles",
+                \.server.publicProfiles,
+                """
+                Allows clients to read user profiles (display names and avatar URLs) without
+                logging in. An attacker can then test which accounts exist.
+                """
+            ),
+            .flag(
+                "server.presence",
+                \.server.presence,
+                """
+                Enables presence: users who share a room can see whether the others are online. A
+                client receives presence updates at most once every 10 seconds. Disable presence
+                to reduce the load on a server with many thousands of users.
+                """
+            ),
+            .flag(
+                "server.notices",
+                \.server.notices,
+                """
+                Sends server notices to users about security events on their accounts, such as a
+                login from a new device. Each user receives the notices in a dedicated room.
+                """
+            ),
+            .integer(
+                "server.shutdown_grace_seconds",
+                \.server.shutdownGraceSeconds,
+                0...600,
+                """
+                The maximum time that the node waits for in-flight requests during shutdown. With
+                0, the node does not wait.
+                """
+            ),
+        ]
+    )
+
+    private static let network = Section(
+        name: "network",
+        documentation: "How the server determines the address and the access token of a client.",
+        settings: [
+            .ranges(
+                "network.trusted_proxies",
+                \.network.trustedProxies,
+                """
+                The IP addresses or CIDR ranges of your reverse proxies. The server takes the
+                client address from the X-Forwarded-For header only on connections from these
+                addresses. If your proxy is missing, all users share the rate limits of the
+                proxy's address. List only proxies that you control, because a listed host can
+                forge client addresses and so bypass rate limits and IP rules.
+                """
+            ),
+            .flag(
+                "network.token_in_query",
+                \.network.tokenInQuery,
+                """
+                Accepts access tokens in the `access_token` query parameter in addition to the
+                Authorization header. Enable this only for old clients that need it. Warbler does
+                not log the parameter, but proxies often log URLs and would expose the tokens.
+                """
+            ),
+        ]
+    )
+
+    private static let push = Section(
+        name: "push",
+        documentation: """
+            Push notifications. Each mobile app registers the URL of its push gateway, and the
+            server sends notifications to that URL. By default, the server contacts only
+            public Internet addresses, and only over HTTPS.
+            """,
+        settings: [
+            .ranges(
+                "push.allowed_private_networks",
+                \.push.gatewaysInside,
+                """
+                Private IP addresses or CIDR ranges at which push gateways are also allowed. Plain
+                HTTP is allowed for these addresses. Any user can make the server send requests to
+                them (server-side request forgery, SSRF), so list only your own gateways.
+                """
+            ),
+            .flag(
+                "push.include_content",
+                \.push.tellsContent,
+                """
+                Includes the sender and the event content in push notifications, unless the app
+                requests IDs only. The operator of the push gateway can then read messages that
+                are not end-to-end encrypted. With false, a notification identifies only the room
+                and the event, and the app fetches the content from the server.
+                """
+            ),
+        ]
+    )
+
+    private static let cluster = Section(
+        name: "cluster",
+        documentation:
+            "Settings for clusters of several nodes. They have no effect on a single node.",
+        settings: [
+            .integer(
+                "cluster.max_auth_staleness_seconds",
+                \.cluster.outOfTouchSeconds,
+                2...3_600,
+                """
+                How long a node continues to accept a user's access tokens after it loses contact
+                with the leader of that user's partition. After this time, the node responds with
+                HTTP 503, because the tokens might have been revoked on another node. A higher
+                value tolerates longer network failures, but a revoked token also remains usable
+                for longer on an isolated node.
+                """
+            )
+        ]
+    )
+
+    private static let passwords = Section(
+        name: "passwords",
+        documentation: """
+            The password policy and password hashing. Passwords are stored as Argon2id hashes.
+            """,
+        settings: [
+            .integer(
+                "passwords.min_characters",
+                \.passwords.charactersMin,
+                1...128,
+                """
+                The minimum length of a new or changed password. Regardless of this setting, the
+                server rejects the 10,000 most common passwords of 8 or more characters.
+                """
+            ),
+            .bytes(
+                "passwords.argon2_memory_bytes",
+                \.passwords.memoryBytes,
+                8 << 20...1 << 30,
+                """
+                The memory that Argon2id uses to compute one hash. A higher value makes stolen
+                hashes harder to crack, but makes logins slower.
+                """
+            ),
+            .integer(
+                "passwords.argon2_passes",
+                \.passwords.passes,
+                1...64,
+                """
+                The number of Argon2id iterations. A higher value makes stolen hashes harder to
+                crack, but makes logins slower.
+                """
+            ),
+            .integer(
+                "passwords.max_concurrent_hashes",
+                \.passwords.concurrentHashes,
+                1...64,
+                """
+                The maximum number of password hashes that the node computes at the same time.
+                Each hash uses one CPU core and `argon2_memory_bytes` of memory. On a machine with
+                several cores, one core is always left for other work.
+                """
+            ),
+            .integer(
+                "passwords.max_queued_hashes",
+                \.passwords.waitingHashes,
+                1...100_000,
+                """
+                The maximum number of requests, such as logins, that can wait for a password hash.
+                One client address (for IPv6, one /48 network) can occupy at most a quarter of the
+                queue. Further requests fail with HTTP 503.
+                """
+            ),
+        ]
+    )
+
+    private static let calls = Section(
+        name: "calls",
+        documentation: """
+            External services for voice and video calls. Warbler does not relay calls itself.
+            """,
+        settings: [
+            .texts(
+                "calls.turn_uris",
+                \.calls.turnURIs,
+                """
+                The URIs of a TURN server, such as coturn, which relays one-to-one calls between
+                clients behind NAT or firewalls. A TURN server also requires the shared secret.
+                With an empty list, clients are offered no TURN server.
+                Example: ["turn:turn.example.org:3478?transport=udp"]
+                """
+            ),
+            .secret(
+                "calls.turn_shared_secret",
+                \.calls.turnSecret,
+                """
+                The secret from which the server derives temporary TURN credentials. It must equal
+                `static-auth-secret` in the coturn configuration. Prefer
+                `turn_shared_secret_file`, which keeps the secret out of this file.
+                """
+            ),
+            .optionalText(
+                "calls.turn_shared_secret_file",
+                \.calls.turnSecretFile,
+                """
+                A file whose first line is the TURN shared secret. The file must be accessible
+                only to its owner (mode 0600). Do not set both this setting and
+                `turn_shared_secret`.
+                """
+            ),
+            .integer(
+                "calls.turn_user_lifetime_seconds",
+                \.calls.turnCredentialSeconds,
+                60...604_800,
+                "The lifetime of the TURN credentials that the server issues to a client."
+            ),
+            .optionalText(
+                "calls.livekit_service_url",
+                \.calls.livekitServiceURL,
+                """
+                The URL of the LiveKit authorization service (lk-jwt-service) that Element Call
+                uses, without a trailing slash. That service contacts this server to verify the
+                identity of users. With null, no such service is advertised to clients.
+                """,
+                check: checkBaseURL
+            ),
+        ]
+    )
+
+    private static let logging = Section(
+        name: "logging",
+        documentation: "The diagnostic log of the server process. For the audit log, see `audit`.",
+        settings: [
+            .choice(
+                "logging.format",
+                \.logging.format,
+                "The log format: text, or json (one JSON object per line)."
+            ),
+            .choice(
+                "logging.level",
+                \.logging.level,
+                """
+                The lowest severity that is logged: trace, debug, info, notice, warning, error or
+                critical. SIGHUP applies a change without a restart.
+                """
+            ),
+            .optionalText(
+                "logging.file",
+                \.logging.file,
+                """
+                The file to which the log is appended. SIGHUP reopens the file for log rotation.
+                With null, the log is written to standard error.
+                """
+            ),
+        ]
+    )
+
+    private static let metrics = Section(
+        name: "metrics",
+        documentation: "Prometheus metrics, served at /metrics on the client listeners.",
+        settings: [
+            .choice(
+                "metrics.serve",
+                \.metrics.serve,
+                """
+                The clients that can read /metrics. The endpoint has no authentication.
+                  off: The endpoint is disabled.
+                  loopback: Only clients on this machine. A reverse proxy on this machine must be
+                    trusted and must send X-Forwarded-For, or all of its clients count as local.
+                  everyone: Any client that the IP rules allow.
+                """
+            )
+        ]
+    )
+
+    private static let admin = Section(
+        name: "admin",
+        documentation: "Local administration with the `warbler` command.",
+        settings: [
+            .optionalText(
+                "admin.socket_path",
+                \.admin.socketPath,
+                """
+                The path of the Unix socket to which the `warbler` command connects, at most 107
+                bytes long. With null, the socket is admin.sock in the data directory. The server
+                accepts connections only from root and from the operating system user that runs
+                the server.
+                """
+            )
+        ]
+    )
+}
+
+/// RFC 3986's reg-name as Matrix narrows it: a DNS name, an IPv4 address or a bracketed IPv6
+/// address, with an optional port; at most 230 bytes, so that a user ID fits into 255.
+private func checkServerName(_ name: String) throws(SettingProblem) {
+    let problem = SettingProblem(
+        message: "must be a host name such as example.org, with an optional port, not \"\(name)\""
+    )
+    guard name.utf8.count <= 230 else {
+        throw SettingProblem(message: "must not be longer than 230 bytes")
+    }
+    var host = Substring(name)
+    let portStart: Substring.Index?
+    if host.hasPrefix("[") {
+        guard let close = host.firstIndex(of: "]") else { throw problem }
+        guard IPAddress(host: String(host[...close])) != nil else { throw problem }
+        portStart = host.index(after: close)
+        host = host[..<close]
+    } else {
+        portStart = host.firstIndex(of: ":")
+        let labels = host[..<(portStart ?? host.endIndex)]
+        let allowed = labels.utf8.allSatisfy {
+            switch $0 {
+            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
+                UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "."), UInt8(ascii: "-"):
+                true
+            default: false
+            }
+        }
+        guard allowed, !labels.isEmpty else { throw problem }
+    }
+    guard let portStart, portStart != name.endIndex else { return }
+    let port = name[portStart...]
+    guard port.first == ":", let number = Int(port.dropFirst()), (1...65_535).contains(number)
+    else { throw problem }
+}
+
+private func checkBaseURL(_ url: String) throws(SettingProblem) {
+    guard url.hasPrefix("https://") || url.hasPrefix("http://"), !url.hasSuffix("/"),
+        !url.contains(" "), url.contains("://"), !url.hasSuffix("://")
+    else {
+        throw SettingProblem(
+            message: "must be a URL such as https://chat.example.org, without a trailing slash"
+        )
+    }
+}
