@@ -128,6 +128,7 @@ let package = Package(
         effectful("Platform", in: "System", ["Primitives", "CSemaphore"]),
         effectful("Configuration", in: "System", ["Primitives", yams]),
         effectful("AdminProtocol", in: "System", ["Primitives"]),
+        effectful("AdminDefinitions", in: "System", ["AdminProtocol", "Homeserver"]),
         .target(name: "CBuildInfo", path: "Sources/System/CBuildInfo"),
         effectful("Observability", in: "System", ["CBuildInfo", logging]),
 
@@ -192,7 +193,10 @@ let package = Package(
         effectful(
             "AuditTrail",
             in: "Server",
-            ["Primitives", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol", "Platform"]
+            [
+                "Primitives", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol", "Platform",
+                "AdminDefinitions",
+            ]
         ),
         .target(
             name: "CZlib",
@@ -313,7 +317,7 @@ let package = Package(
                 "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
                 "MatrixModel", "Media", "MessageLog", "MultiRaft", "Observability", "Partitions",
                 "PeerLinks", "Platform", "Projections", "Providers", "Reading", "RocksKeyValue",
-                logging,
+                "AdminDefinitions", logging,
             ]
         ),
         effectful(
@@ -323,7 +327,7 @@ let package = Package(
                 "Primitives", "AdminProtocol", "AuditLog", "Backups", "Blobs", "Configuration",
                 "Encryption", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "MatrixModel",
                 "MessageLog", "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform",
-                "Projections", "Reading", "RocksKeyValue", logging,
+                "Projections", "Reading", "RocksKeyValue", "AdminDefinitions", logging,
             ]
         ),
         effectful(
@@ -335,7 +339,7 @@ let package = Package(
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
                 "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
                 "Observability", "Partitions", "PeerLinks", "Platform", "Projections", "Providers",
-                "Reading", "RocksKeyValue",
+                "Reading", "RocksKeyValue", "AdminDefinitions",
             ]
         ),
         .executableTarget(
@@ -356,9 +360,9 @@ let package = Package(
         .executableTarget(
             name: "warbler",
             dependencies: [
-                "AuditLog", "AuditTrail",
-                "AdminProtocol", "Backups", "Configuration", "Encryption", "KeyFiles",
-                "Observability", "Primitives", "Platform", "Egress", arguments,
+                "AuditLog", "AuditTrail", "AdminProtocol", "Backups", "Configuration", "Encryption",
+                "KeyFiles", "Observability", "Primitives", "Platform", "Egress", "AdminDefinitions",
+                arguments,
             ],
             path: "Sources/Tools/WarblerCLI",
             swiftSettings: settings
@@ -399,6 +403,17 @@ let package = Package(
             swiftSettings: settings
         ),
         .target(
+            name: "GatewayTestSupport",
+            dependencies: [
+                "Primitives", "Accounts", "Blobs", "ChangeFeeds", "ClientAPI", "Egress",
+                "Encryption", "GatewayCore", "HTTPService", "Homeserver", "Identity", "KeyValue",
+                "Keyspace", "MatrixModel", "Media", "MessageLog", "MultiRaft", "Partitions",
+                "Platform", "Projections", "Providers", "Pushing", "Reading", "WebUI", logging,
+            ],
+            path: "Tests/Support/GatewayTestSupport",
+            swiftSettings: settings + [.unsafeFlags(["-Onone"])]
+        ),
+        .target(
             name: "Programs",
             dependencies: ["Platform"],
             path: "Tests/Programs",
@@ -416,7 +431,9 @@ let package = Package(
         ),
         .executableTarget(
             name: "reference-data",
-            dependencies: ["AdminProtocol", "Configuration", "Homeserver", "Observability"],
+            dependencies: [
+                "AdminProtocol", "Configuration", "Homeserver", "Observability", "AdminDefinitions",
+            ],
             path: "Tests/Documentation/ReferenceData",
             swiftSettings: settings + [.unsafeFlags(["-Onone"])]
         ),
@@ -511,7 +528,18 @@ let package = Package(
         tests(
             "AuditTrailTests",
             at: "Server/AuditTrailTests",
-            ["AuditTrail", "AuditLog", "AdminProtocol", "Encryption", "KeyFiles", "Primitives"]
+            [
+                "AuditTrail", "AuditLog", "AdminProtocol", "Encryption", "KeyFiles", "Primitives",
+                "AdminDefinitions",
+            ]
+        ),
+        tests(
+            "AdminAPITests",
+            at: "Server/AdminAPITests",
+            [
+                "AdminAPI", "AdminDefinitions", "AdminProtocol", "AuditLog", "Homeserver",
+                "NodeRuntime",
+            ]
         ),
         tests("AdminProtocolTests", at: "System/AdminProtocolTests", ["AdminProtocol"]),
         tests("ObservabilityTests", at: "System/ObservabilityTests", ["Observability", logging]),
@@ -598,15 +626,61 @@ let package = Package(
             ]
         ),
         tests(
-            "GatewayTests",
-            at: "Server/GatewayTests",
+            "IdentityTests",
+            at: "Server/IdentityTests",
             [
-                "Primitives", "MatrixModel", "MatrixRules", "Homeserver", "Keyspace", "KeyValue",
-                "Encryption", "MessageLog", "Projections", "Partitions", "MultiRaft", "Sync",
-                "HTTPService", "Identity", "Reading", "GatewayCore", "Accounts", "ClientAPI",
-                "WebUI", "Platform", "Blobs", "Media", "Egress", "Pushing", "Providers",
-                "TestLiterals", "AdminAPI", "ChangeFeeds", logging,
-            ] + nio
+                "Primitives", "Encryption", "GatewayTestSupport", "Identity", "MatrixModel",
+                "TestLiterals",
+            ]
+        ),
+        tests(
+            "GatewayCoreTests",
+            at: "Server/GatewayCoreTests",
+            [
+                "Primitives", "GatewayCore", "GatewayTestSupport", "HTTPService", "Homeserver",
+                "Identity", "MatrixModel", "Partitions", "Platform", "TestLiterals",
+            ]
+        ),
+        tests(
+            "AccountsTests",
+            at: "Server/AccountsTests",
+            [
+                "Primitives", "Accounts", "AdminAPI", "GatewayCore", "GatewayTestSupport",
+                "HTTPService", "Homeserver", "Identity", "Keyspace", "MatrixModel", "MultiRaft",
+                "Platform", "Providers", "Reading", "TestLiterals", logging,
+            ]
+        ),
+        tests(
+            "ClientAPITests",
+            at: "Server/ClientAPITests",
+            [
+                "Primitives", "Accounts", "ChangeFeeds", "ClientAPI", "Encryption", "GatewayCore",
+                "GatewayTestSupport", "HTTPService", "Homeserver", "Identity", "KeyValue",
+                "Keyspace", "MatrixModel", "MultiRaft", "Partitions", "Platform", "Projections",
+                "Providers", "Pushing", "Reading", "Sync", "TestLiterals", "WebUI",
+            ]
+        ),
+        tests(
+            "WebUITests",
+            at: "Server/WebUITests",
+            [
+                "Primitives", "Accounts", "AdminAPI", "GatewayCore", "GatewayTestSupport",
+                "HTTPService", "Homeserver", "Identity", "MatrixModel", "Platform", "Providers",
+                "Reading", "TestLiterals", logging,
+            ]
+        ),
+        tests(
+            "NodeRuntimeTests",
+            at: "Server/NodeRuntimeTests",
+            ["Primitives", "NodeRuntime", "PeerLinks"]
+        ),
+        tests(
+            "BackupServiceTests",
+            at: "Server/BackupServiceTests",
+            [
+                "Primitives", "AdminProtocol", "BackupService", "Homeserver", "MultiRaft",
+                "NodeRuntime",
+            ]
         ),
     ],
     cxxLanguageStandard: .cxx17

@@ -58,6 +58,7 @@ enum ModuleTable {
         Module("System/Platform", .effectful, ["Primitives", "CSemaphore"]),
         Module("System/Configuration", .effectful, ["Primitives", "Yams"]),
         Module("System/AdminProtocol", .effectful, ["Primitives"]),
+        Module("System/AdminDefinitions", .effectful, ["AdminProtocol", "Homeserver"]),
         Module("System/CBuildInfo", .foreign),
         Module("System/Observability", .effectful, ["CBuildInfo", "Logging"]),
     ]
@@ -118,7 +119,10 @@ enum ModuleTable {
         Module(
             "Server/AuditTrail",
             .effectful,
-            ["Primitives", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol", "Platform"]
+            [
+                "Primitives", "Encryption", "KeyFiles", "AuditLog", "AdminProtocol", "Platform",
+                "AdminDefinitions",
+            ]
         ),
         Module("Server/CZlib", .foreign),
         Module("Server/CQRCode", .foreign),
@@ -234,7 +238,7 @@ enum ModuleTable {
                 "HTTPService", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "LogFiles",
                 "MatrixModel", "Media", "MessageLog", "MultiRaft", "Observability", "Partitions",
                 "PeerLinks", "Platform", "Projections", "Providers", "Reading", "RocksKeyValue",
-                "Logging",
+                "AdminDefinitions", "Logging",
             ]
         ),
         Module(
@@ -244,7 +248,7 @@ enum ModuleTable {
                 "Primitives", "AdminProtocol", "AuditLog", "Backups", "Blobs", "Configuration",
                 "Encryption", "Homeserver", "KeyFiles", "KeyValue", "Keyspace", "MatrixModel",
                 "MessageLog", "MultiRaft", "NodeRuntime", "Observability", "Partitions", "Platform",
-                "Projections", "Reading", "RocksKeyValue", "Logging",
+                "Projections", "Reading", "RocksKeyValue", "AdminDefinitions", "Logging",
             ]
         ),
         Module(
@@ -256,7 +260,7 @@ enum ModuleTable {
                 "HTTPService", "Homeserver", "Identity", "KeyFiles", "KeyValue", "Keyspace",
                 "LogFiles", "MatrixModel", "Media", "MessageLog", "MultiRaft", "NodeRuntime",
                 "Observability", "Partitions", "PeerLinks", "Platform", "Projections", "Providers",
-                "Reading", "RocksKeyValue",
+                "Reading", "RocksKeyValue", "AdminDefinitions",
             ]
         ),
         Module(
@@ -278,9 +282,9 @@ enum ModuleTable {
             "Tools/WarblerCLI",
             .effectful,
             [
-                "AuditLog", "AuditTrail",
-                "AdminProtocol", "Backups", "Configuration", "Encryption", "KeyFiles",
-                "Observability", "Primitives", "Platform", "Egress", "ArgumentParser",
+                "AuditLog", "AuditTrail", "AdminProtocol", "Backups", "Configuration", "Encryption",
+                "KeyFiles", "Observability", "Primitives", "Platform", "Egress", "AdminDefinitions",
+                "ArgumentParser",
             ]
         ),
         // Effectful modules run in it, and it must not do what they do: a seed decides everything.

@@ -21,7 +21,7 @@ def output(program, *arguments):
 
 @functools.cache
 def data():
-    """Returns the settings, error codes, metrics, permissions and roles that the code defines."""
+    """Returns the settings, error codes, metrics, permissions, roles and admin commands that the code defines."""
     return json.loads(output(binary("reference-data")))
 
 
@@ -101,6 +101,26 @@ def _argument(argument):
     return _wrap(f"`{_spelling(argument)}`: {text}", "- ", "  ")
 
 
+#: The subcommands that send an admin command with a different name.
+_ADMIN_COMMANDS = {
+    **{f"access.{edit}": "access.change" for edit in ("allow", "deny", "remove", "clear")},
+    "media.release": "media.quarantine",
+}
+
+
+def _required_permission(name):
+    """Returns a paragraph with the permission that a subcommand needs, or nothing if it does not contact a node."""
+    program, *words = name.split()
+    sent = _ADMIN_COMMANDS.get(".".join(words), ".".join(words))
+    rule = next((rule for rule in data()["commands"] if rule["name"] == sent), None)
+    if program != "warbler" or not rule:
+        return []
+    text = f"[Permission](Permissions.md): `{rule['permission']}`"
+    if rule["flag_permission"] != rule["permission"]:
+        text += f", or `{rule['flag_permission']}` with `--{rule['flag']}`"
+    return [text + "."]
+
+
 def _command(command, common):
     name = " ".join([*command.get("superCommands", []), command["commandName"]])
     blocks = [f"{'###' if name.count(' ') > 1 else '##'} {name}", *_prose(command.get("abstract", ""))]
@@ -114,6 +134,7 @@ def _command(command, common):
             100, subsequent_indent="    ", break_on_hyphens=False,
         )  # fmt: skip
         blocks.append("```text\n" + usage.replace("\0", " ") + "\n```")
+    blocks += _required_permission(name)
     blocks += _prose(command.get("discussion", ""))
     if items := [item for item in map(_argument, arguments) if item not in common]:
         blocks.append("\n".join(items))

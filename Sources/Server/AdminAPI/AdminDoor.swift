@@ -1,4 +1,5 @@
 import Accounts
+import AdminDefinitions
 package import AdminProtocol
 package import BackupService
 package import Configuration
@@ -36,30 +37,40 @@ package struct AdminDoor: Sendable {
         guard let caller = request.caller else {
             throw .denied("The request is not authenticated.")
         }
-        let rule = try CommandRule(of: request)
+        let rule = try CommandRule.matching(request)
         // Asked once: what is not recorded since the node is starting must not run since it has started.
         let ready = commands.withLock { $0 }
         let permit = try permit(request, rule, ready)
-        func work() throws(AdminFailure) -> AdminValue { try run(request, ready, progress) }
-        guard rule.effect != .looks else { return try work() }
+        func work() throws(AdminFailure) -> AdminValue {
+            try withoutActuallyEscaping(progress) { progress in
+                let context = CommandContext(
+                    door: self,
+                    ready: ready,
+                    caller: caller,
+                    progress: progress
+                )
+                return CommandHandlers.shared.run(request, in: context)
+            }.get()
+        }
+        guard rule.audit != .unaudited else { return try work() }
         var act = act(of: request, as: permit.role)
         // Also who is one no more afterwards.
         let owners = ready?.gateway.owners ?? []
         let value: AdminValue
         // Nobody gets this far from a desk without a majority.
-        if rule.effect == .repairs, request.person == nil {
+        if rule.audit == .repair, request.person == nil {
             value = try DeferredActs(in: configuration.data.directory).recording(act, work)
         } else {
             guard let ready else { throw notReady }
             if permit.waits { act.action = "approval.request" }
-            value = try ready.recording(act, onlyReads: rule.effect == .reads) {
+            value = try ready.recording(act, onlyReads: rule.audit == .read) {
                 () throws(AdminFailure) in
                 if permit.waits { return try ready.askForApproval(request, rule) }
                 try ready.patronize(request, rule)
                 return try work()
             }
         }
-        if case .machine(let user) = caller, rule.effect != .reads {
+        if case .machine(let user) = caller, rule.audit != .read {
             ready?.accountService.tell(owners, of: request.command, by: user)
         }
         return value
@@ -91,35 +102,12 @@ package struct AdminDoor: Sendable {
         AuditAct(request, on: configuration.server.name, role: role.name)
     }
 
-    private var notReady: AdminFailure {
+    var notReady: AdminFailure {
         guard !health.reasons.contains(.noQuorum) else { return Health.withoutQuorum }
         return AdminFailure(
             code: "E-NODE-REPLAY",
             message:
                 "The node is still starting. Try again when `warbler status` reports that it is ready."
         )
-    }
-
-    private func run(
-        _ request: AdminRequest,
-        _ ready: AdminCommands?,
-        _ progress: (AdminValue) -> Void
-    ) throws(AdminFailure) -> AdminValue {
-        if let view = view.withLock({ $0 }), let answer = try view.answer(request) {
-            guard request.command == "cluster.status", let members = answer.object,
-                let directory = ready?.directory
-            else { return answer }
-            return .object(directory.line + members)
-        }
-        if request.command == "cluster.recover", let recovery = recovery.withLock({ $0 }) {
-            return try recovery.run(request, progress)
-        }
-        guard request.command == "status" else {
-            guard let ready else { throw notReady }
-            return try ready.run(request, progress)
-        }
-        let status = try ready?.run(request, progress) ?? health.report
-        guard let cluster = try? view.withLock({ $0 })?.summary() else { return status }
-        return .object((status.object ?? []) + [.init("cluster", cluster)])
     }
 }

@@ -1,3 +1,4 @@
+import AdminDefinitions
 package import AdminProtocol
 package import Configuration
 import KeyValue
@@ -49,13 +50,19 @@ package struct OfflineCommand {
         let progress: (AdminValue) -> Void = { print(AdminReply.progress($0).line) }
         do {
             let result: AdminValue =
-                switch name {
-                case "log.verify": try verify(files, request, progress)
-                case "log.inspect": try tools(files, files.log).inspect(request)
-                case "log.accept-loss":
-                    try LossAcceptance(files: files, logger: logger).run(request, progress)
-                case "rebuild": try RebuildCheck(files).run(configuration, progress)
-                default: throw AdminFailure.unknownCommand(name)
+                if request.matches(\.logVerify) {
+                    try verify(files, arguments.decode(), progress)
+                } else if request.matches(\.logInspect) {
+                    try tools(files, files.log).inspect(arguments.decode())
+                } else if request.matches(\.logAcceptLoss) {
+                    try LossAcceptance(files: files, logger: logger).run(
+                        arguments.decode(),
+                        progress
+                    )
+                } else if request.matches(\.rebuild) {
+                    try RebuildCheck(files).run(configuration, progress)
+                } else {
+                    throw AdminFailure.unknownCommand(name)
                 }
             print(AdminReply.result(result).line)
             return true
@@ -93,7 +100,7 @@ package struct OfflineCommand {
     /// named from a copy around the damage.
     private func verify(
         _ files: NodeFiles,
-        _ request: AdminRequest,
+        _ request: LogVerifyRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
         if let found = try? tools(files, files.log).verify(request, progress),

@@ -1,3 +1,4 @@
+package import AdminDefinitions
 package import AdminProtocol
 package import AuditLog
 import Primitives
@@ -42,9 +43,9 @@ package struct LineSearch: Sendable {
     private let who: String?
     private let times: Range<WallTime>
 
-    package init(_ arguments: AdminValue) throws(AdminFailure) {
-        func moment(_ name: String) throws(AdminFailure) -> WallTime? {
-            guard let text = arguments[name]?.string else { return nil }
+    package init(_ request: AuditListRequest) throws(AdminFailure) {
+        func moment(_ name: String, _ text: String?) throws(AdminFailure) -> WallTime? {
+            guard let text else { return nil }
             guard let found = parseUTC(text) ?? parseUTC(text + " 00:00") else {
                 throw .badArgument(
                     """
@@ -55,7 +56,7 @@ package struct LineSearch: Sendable {
             }
             return found
         }
-        let wanted = arguments["count"]?.integer ?? 50
+        let wanted = request.count ?? 50
         guard (1...Self.countMax).contains(wanted) else {
             throw .badArgument(
                 """
@@ -65,11 +66,11 @@ package struct LineSearch: Sendable {
             )
         }
         count = Int(wanted)
-        before = arguments["before"]?.integer.map { UInt64(max($0, 1)) }
-        action = arguments["action"]?.string
-        who = arguments["user"]?.string
-        let since = try moment("since") ?? .zero
-        times = since..<max(since, try moment("until") ?? .distantFuture)
+        before = request.before.map { UInt64(max($0, 1)) }
+        action = request.action
+        who = request.user
+        let since = try moment("since", request.since) ?? .zero
+        times = since..<max(since, try moment("until", request.until) ?? .distantFuture)
     }
 
     /// The newest that fit, oldest first.

@@ -91,6 +91,9 @@ package struct AdminFailure: Error, Sendable, Equatable, CustomStringConvertible
                 "This node does not support the command \(command). Check that `warbler` and the node have the same version."
         )
     }
+    package static func missingArgument(_ name: String) -> AdminFailure {
+        badArgument("The required argument `\(name)` is missing.")
+    }
     package static func badArgument(_ message: String) -> AdminFailure {
         AdminFailure(code: "E-ADMIN-ARGUMENT", message: message)
     }
@@ -100,7 +103,7 @@ extension AdminRequest {
     /// The named argument, or a failure that says which one is missing.
     package func text(_ name: String) throws(AdminFailure) -> String {
         guard let text = arguments[name]?.string, !text.isEmpty else {
-            throw .badArgument("The required argument `\(name)` is missing.")
+            throw .missingArgument(name)
         }
         return text
     }

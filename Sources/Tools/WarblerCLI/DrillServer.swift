@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import Backups
 import Glibc
@@ -85,18 +86,17 @@ final class DrillServer {
     }
 
     /// Starts it, and returns its answer to a question once it serves.
-    func ask(_ command: String) throws -> AdminValue {
+    func ask<Response>(_ key: CommandKey<NoArguments, Response>) throws -> Response {
+        let request = AdminRequest(key, NoArguments())
         let child = try start([], output: folder + "/output")
         self.child = child
         while true {
             try Self.goOn()
-            do throws(AdminClient.Problem) {
-                return try AdminClient(socketPath: socket).call(AdminRequest(command: command)) {
-                    _ in
-                }
-            } catch .refused(let failure) where failure.code != "E-NODE-REPLAY" {
+            do {
+                return try AdminClient(socketPath: socket).call(request).decode()
+            } catch AdminClient.Problem.refused(let failure) where failure.code != "E-NODE-REPLAY" {
                 throw Trouble(message: "\(failure.message) [\(failure.code)]")
-            } catch {
+            } catch is AdminClient.Problem {
                 // It is still starting.
                 guard !child.hasExited() else {
                     self.child = nil

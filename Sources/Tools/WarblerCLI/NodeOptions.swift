@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import Configuration
@@ -79,12 +80,29 @@ struct NodeOptions: ParsableArguments {
         return login
     }
 
-    /// Asks the node and waits for its answer.
-    func call(_ command: String, _ arguments: AdminValue = .object([])) throws -> AdminValue {
-        let request = AdminRequest(command: command, arguments: arguments)
+    /// Sends a command to the node and waits for its response.
+    func call<Request, Response>(
+        _ key: CommandKey<Request, Response>,
+        _ request: Request
+    ) throws -> Response {
+        try Self.decode(send(AdminRequest(key, request)))
+    }
+
+    func call<Response>(_ key: CommandKey<NoArguments, Response>) throws -> Response {
+        try call(key, NoArguments())
+    }
+
+    private static func decode<Response: Decodable>(_ result: AdminValue) throws -> Response {
+        guard let response = try? result.decode(Response.self) else {
+            throw Outcome.brokeOff("the node sent a malformed response")
+        }
+        return response
+    }
+
+    private func send(_ request: AdminRequest) throws -> AdminValue {
         if let login = try login() {
             // An export that the witness is ahead of would look cut off.
-            if command == "audit.export" {
+            if request.matches(\.auditExport) {
                 if request.flag("sign") { login.bearWitness() }
                 return try call(request, by: login)
             }
@@ -124,8 +142,8 @@ struct NodeOptions: ParsableArguments {
         while WallTime.now < silentSince.adding(milliseconds: Self.startSeconds * 1_000) {
             usleep(200_000)
             do throws(AdminClient.Problem) {
-                let answer = try AdminClient(socketPath: path).call(AdminRequest(command: "status"))
-                { _ in }
+                let request = AdminRequest(\.status, NoArguments())
+                let answer = try AdminClient(socketPath: path).call(request)
                 silentSince = WallTime.now
                 if answer["ready"]?.bool == true {
                     if isGone { return }
@@ -145,13 +163,16 @@ struct NodeOptions: ParsableArguments {
     private static var startSeconds: UInt64 { 60 }
 
     /// Like `call`; when no node runs, the daemon's program is run on the data instead.
-    func callOrRunOffline(
-        _ command: String,
-        _ arguments: AdminValue = .object([])
-    ) throws -> AdminValue {
-        guard try login() == nil else { return try call(command, arguments) }
+    func callOrRunOffline<Request, Response>(
+        _ key: CommandKey<Request, Response>,
+        _ request: Request
+    ) throws -> Response {
+        try Self.decode(sendOrRunOffline(AdminRequest(key, request)))
+    }
+
+    private func sendOrRunOffline(_ request: AdminRequest) throws -> AdminValue {
+        guard try login() == nil else { return try send(request) }
         let path = try socketPath()
-        let request = AdminRequest(command: command, arguments: arguments)
         let progress = ProgressLine(isShown: !json)
         defer { progress.end() }
         do throws(AdminClient.Problem) {
@@ -190,6 +211,8 @@ struct NodeOptions: ParsableArguments {
     func show(_ value: AdminValue) {
         Terminal.show(json ? value.json(indented: true) : Report.text(value))
     }
+
+    func show(_ response: some Encodable) { show(AdminValue(encoding: response)) }
 }
 
 /// A progress display: one line that is overwritten on a terminal, or one line per second elsewhere.

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import Backups
@@ -48,10 +49,9 @@ struct RecoveryOption: ParsableArguments {
 
     /// Makes the file where there is none: before anything is closed with its key.
     func readOrMake(for node: NodeOptions) throws -> RecoveryFile {
-        let cluster = try node.call("backup.signer")
-        let name = cluster["server_name"]?.string ?? "this server"
-        let signer = cluster["signer"]?.string.flatMap { hexadecimalBytes($0) }
-            .flatMap { BackupSigner.PublicKey($0) }
+        let cluster = try node.call(\.backupSigner)
+        let name = cluster.serverName
+        let signer = hexadecimalBytes(cluster.signer).flatMap { BackupSigner.PublicKey($0) }
         if let known = try read() {
             guard known.signer == nil || known.signer == signer else {
                 throw Outcome.fail(

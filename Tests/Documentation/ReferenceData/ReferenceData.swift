@@ -1,9 +1,10 @@
+import AdminDefinitions
 import AdminProtocol
 import Configuration
 import Homeserver
 import Observability
 
-/// Prints the settings, error codes, metrics, permissions and roles as one JSON object.
+/// Prints the settings, error codes, metrics, permissions, roles and commands as one JSON object.
 ///
 /// `Tests/Documentation/write-reference` renders the reference pages from this output.
 @main
@@ -15,6 +16,7 @@ enum ReferenceData {
             "metrics": .array(MetricName.all.map(metric)),
             "permissions": .array(AccessAction.allCases.map(permission)),
             "roles": .array(Role.allCases.map(role)),
+            "commands": .array(CommandRule.all.values.sorted { $0.name < $1.name }.map(command)),
         ]
         print(data.json())
     }
@@ -72,6 +74,14 @@ enum ReferenceData {
         return [
             "name": .string(action.rawValue), "text": .string(action.summary), "grant": grant,
             "needs_approval": .bool(action.requiresApproval),
+        ]
+    }
+
+    private static func command(_ rule: CommandRule) -> AdminValue {
+        [
+            "name": .string(rule.name), "permission": .string(rule.action.rawValue),
+            "flag": rule.variant.map { .string($0.flag) } ?? .null,
+            "flag_permission": .string((rule.variant?.action ?? rule.action).rawValue),
         ]
     }
 

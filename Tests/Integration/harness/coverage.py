@@ -12,11 +12,17 @@ COMMAND = "Tests/Integration/write-coverage"
 SERVER = ROOT / "Sources/Server"
 #: The modules that declare endpoints or their path prefixes.
 MODULES = ("GatewayCore", "ClientAPI", "WebUI")
-TESTS = ROOT / "Tests/Server/GatewayTests"
+TESTS = ROOT / "Tests/Server"
+#: The test targets that call endpoints.
+TEST_TARGETS = ("AccountsTests", "ClientAPITests", "GatewayCoreTests", "WebUITests")
 #: These tests call every endpoint, so the page does not name them for any one operation.
-WALKERS = ("BadInput", "Refusals/ReadyRequests.swift", "Support", "Endpoints/CoverageTests.swift")
+WALKERS = (
+    "ClientAPITests/BadInput",
+    "ClientAPITests/Refusals/ReadyRequests.swift",
+    "ClientAPITests/Endpoints/CoverageTests.swift",
+)
 #: The page names these tests of limits and abuse only if no other test calls the operation.
-HARM = ("Abuse/", "Limits/", "Endpoints/LimitTests")
+HARM = ("ClientAPITests/Abuse/", "ClientAPITests/Endpoints/LimitTests", "AccountsTests/GuessingTests")
 RELEASES = ("/_matrix/client/r0", "/_matrix/client/v3")
 
 #: The status and reason of an unsupported operation. The first matching pattern applies.
@@ -59,7 +65,7 @@ on a supported path, it returns status 405.
 - **Operation** is the method and the path after `/_matrix/client/<version>`. If the version is "—",
   the path is complete.
 - **File** is the source file of the endpoint, relative to `Sources/Server`.
-- **Test** is a test file that calls the operation, relative to `Tests/Server/GatewayTests`. "—"
+- **Test** is a test file that calls the operation, relative to `Tests/Server`. "—"
   means that the generator found no direct call there.
 
 Further tests cover many endpoints at once. `BadInputTests` sends invalid field values,
@@ -157,7 +163,7 @@ _DEPTH_MAX, _VALUES_MAX = 5, 40
 
 def _test_files():
     """Yields the name, the source and the function bodies of each test file."""
-    for path in sorted(TESTS.rglob("*.swift")):
+    for path in sorted(path for target in TEST_TARGETS for path in (TESTS / target).rglob("*.swift")):
         name, text = str(path.relative_to(TESTS)), path.read_text()
         if name.startswith(WALKERS) or "@Test" not in text:
             continue

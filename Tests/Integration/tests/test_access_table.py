@@ -94,8 +94,8 @@ def _table():
         for marks, commands in PERMISSIONS.values()
         for command in commands.split(", ")
     }
-    rules = (ROOT / "Sources/Server/AdminAPI/CommandRule.swift").read_text()
-    odd = {_request(command, {})[0] for command in table} ^ set(re.findall(r'"(\S+)": \.init', rules))
+    rules = (ROOT / "Sources/System/AdminDefinitions/CommandCatalogue.swift").read_text()
+    odd = {_request(command, {})[0] for command in table} ^ set(re.findall(r'>\(\s*"(\S+)"', rules))
     assert not odd, f"PERMISSIONS and the server list different commands: {odd}"
     return table
 

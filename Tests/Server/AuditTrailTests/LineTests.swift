@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import AuditLog
 import AuditTrail
@@ -76,7 +77,9 @@ struct LineTests {
     func search() throws {
         var (before, found): (AdminValue, [Int64]) = (10_000, [])
         while before != .null {
-            let search = try LineSearch(["action": "user", "count": 37, "before": before])
+            let search = try LineSearch(
+                AuditListRequest(action: "user", before: before.integer, count: 37)
+            )
             let page = search.run(in: 700) { range in
                 range.map { index in
                     let action = index % 3 == 0 ? "user.lock" : "users"

@@ -8,7 +8,7 @@ private let room: RoomID = "!r:t"
 private let alice: UserID = "@alice:t"
 private let bob: UserID = "@bob:t"
 
-/// The table of setting × membership × endpoint stands in `GatewayTests/Rooms`.
+/// The table of setting × membership × endpoint stands in `ClientAPITests/Rooms`.
 @Suite("History visibility")
 struct VisibilityTests {
     @Test("State, members and a state event are shown as of the leave")

@@ -1,4 +1,5 @@
 import Accounts
+import AdminDefinitions
 import AdminProtocol
 import Homeserver
 import MatrixModel
@@ -13,38 +14,45 @@ extension AdminCommands {
         _ request: AdminRequest,
         _ rule: CommandRule
     ) throws(AdminFailure) -> AdminValue {
-        let roles = roles(request)
+        let roles = roles(request.person)
         if rule.action == .eraseRooms {
-            let room = try request.roomID()
+            let room = try request.arguments.decode(RoomRequest.self).room()
             return try show(waiting { try await roles.askToErase(room: room) }, roles)
         }
-        let name = try request.text("name")
+        let name = try request.arguments.decode(UserDeactivateRequest.self).name
         return try show(waiting { try await roles.askToErase(person: name) }, roles)
     }
 
-    func listApprovals(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let roles = roles(request)
+    func listApprovals(by caller: AdminCaller) throws(AdminFailure) -> AdminValue {
+        let roles = roles(caller.person)
         let all = try waiting { try await roles.erasures() }
         return ["approvals": .array(all.map { .object(Self.members(of: $0)) })]
     }
 
-    func showApproval(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        try show(erasure(named: request), roles(request))
+    func showApproval(
+        _ request: IDRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> AdminValue {
+        try show(erasure(request.id, by: caller), roles(caller.person))
     }
 
-    func cancelApproval(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let (roles, asked) = (roles(request), try erasure(named: request))
+    func cancelApproval(
+        _ request: IDRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> AdminValue {
+        let (roles, asked) = (roles(caller.person), try erasure(request.id, by: caller))
         try waiting { try await roles.cancel(asked) }
         return ["id": .string(asked.id), "state": "cancelled"]
     }
 
     /// Where it breaks off, the erasure stays listed, and the same again finishes it.
     func approve(
-        _ request: AdminRequest,
+        _ request: ApproveRequest,
+        by caller: AdminCaller,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
-        let (roles, asked) = (roles(request), try erasure(named: request))
-        let shown = try request.text("target")
+        let (roles, asked) = (roles(caller.person), try erasure(request.id, by: caller))
+        let shown = request.target
         try waiting { try await roles.approve(asked, of: shown) }
         let (_, erasure) = try followingErasure(progress) { () throws(AdminFailure) in
             try waiting { try await roles.carryOut(asked) }
@@ -54,8 +62,11 @@ extension AdminCommands {
         )
     }
 
-    private func erasure(named request: AdminRequest) throws(AdminFailure) -> WaitingErasure {
-        let (roles, id) = (roles(request), try request.text("id"))
+    private func erasure(
+        _ id: String,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> WaitingErasure {
+        let roles = roles(caller.person)
         return try waiting { try await roles.erasure(id) }
     }
 

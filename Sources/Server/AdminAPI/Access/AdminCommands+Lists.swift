@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import GatewayCore
 import Homeserver
@@ -7,7 +8,7 @@ import Reading
 
 /// From where who may come.
 extension AdminCommands {
-    func showLists(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    func showLists(by caller: AdminCaller) throws(AdminFailure) -> AdminValue {
         let (lists, now) = (try latestLists(), gateway.time)
         var members = [AdminValue.Member("rules", .array(lists.settled.flatMap(\.lines)))]
         if let trial = lists.trial(at: now) {
@@ -19,16 +20,23 @@ extension AdminCommands {
                 )
             )
         }
-        if case .person(_, let address) = request.caller {
+        if case .person(_, let address) = caller {
             members.append(.init("client_address", .string(address)))
         }
         return .object(members)
     }
 
-    func changeList(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    func changeList(
+        _ request: AccessChangeRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> AdminValue {
         let scope = ListScope(
-            role: try request.choice("role", of: Role.allCases, \.name),
-            listener: try request.choice("listener", of: Listener.allCases, \.name)
+            role: try request.role.map { name throws(AdminFailure) in
+                try choice("role", name, of: Role.allCases, \.name)
+            },
+            listener: try request.listener.map { name throws(AdminFailure) in
+                try choice("listener", name, of: Listener.allCases, \.name)
+            }
         )
         guard scope.role == nil || scope.listener != .metrics else {
             throw .badArgument(
@@ -38,11 +46,8 @@ extension AdminCommands {
                 """
             )
         }
-        guard let edit = try request.choice("edit", of: ChangeList.Edit.allCases, { "\($0)" })
-        else {
-            throw .badArgument("The argument `edit` is required.")
-        }
-        let named = request.arguments["networks"]?.array ?? []
+        let edit = try choice("edit", request.edit, of: ChangeList.Edit.allCases) { "\($0)" }
+        let named = request.networks
         guard edit == .clear ? named.isEmpty : (1...ChangeList.networksMax).contains(named.count)
         else {
             throw .badArgument(
@@ -53,8 +58,8 @@ extension AdminCommands {
             )
         }
         var networks: [IPNetwork] = []
-        for one in named { networks.append(try IPNetwork(one.string ?? "")) }
-        let author = try origin(of: request)
+        for one in named { networks.append(try IPNetwork(one)) }
+        let author = try origin(of: caller)
         let change = ChangeList(scope, edit, Networks(networks), by: author)
         guard try submit(.changeList(change), to: .control) == ChangeList.onTrial, let author else {
             let summary = try latestLists()[scope].summary
@@ -73,8 +78,8 @@ extension AdminCommands {
         ]
     }
 
-    func confirmList(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        guard let origin = try origin(of: request) else {
+    func confirmList(by caller: AdminCaller) throws(AdminFailure) -> AdminValue {
+        guard let origin = try origin(of: caller) else {
             throw .badArgument(
                 """
                 A change cannot be confirmed on the local admin socket. Confirm it after `warbler \
@@ -106,21 +111,21 @@ extension AdminCommands {
         try waiting { [gateway] in try await gateway.reading.latestLists() }
     }
 
-    private func origin(of request: AdminRequest) throws(AdminFailure) -> Origin? {
-        guard case .person(let user, let address) = request.caller else { return nil }
+    private func origin(of caller: AdminCaller) throws(AdminFailure) -> Origin? {
+        guard case .person(let user, let address) = caller else { return nil }
         return Origin(gateway.role(of: UserID(trusted: user)), from: try IPNetwork(address))
     }
 }
 
-extension AdminRequest {
-    /// Nil where it is left out.
-    fileprivate func choice<Value>(
+extension AdminCommands {
+    /// Returns the value with the name `given`, or fails with a list of the valid names.
+    private func choice<Value>(
         _ argument: String,
+        _ given: String,
         of all: [Value],
         _ name: (Value) -> String
-    ) throws(AdminFailure) -> Value? {
-        guard let given = arguments[argument], given != .null else { return nil }
-        guard let found = all.first(where: { name($0) == given.string }) else {
+    ) throws(AdminFailure) -> Value {
+        guard let found = all.first(where: { name($0) == given }) else {
             throw .badArgument(
                 "Invalid \(argument). Use one of: \(all.map(name).joined(separator: ", "))."
             )

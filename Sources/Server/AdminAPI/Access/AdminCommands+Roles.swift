@@ -1,4 +1,5 @@
 import Accounts
+import AdminDefinitions
 import AdminProtocol
 import GatewayCore
 import Homeserver
@@ -11,17 +12,27 @@ struct Permit: Sendable {
     let waits: Bool
 }
 
-extension AdminRequest {
-    /// Who asks from their desk; nil on the local socket.
+extension AdminCaller {
+    /// The user who sent a remote command, or nil on the local socket.
     var person: UserID? {
-        if case .person(let userID, _) = caller { UserID(trusted: userID) } else { nil }
+        if case .person(let userID, _) = self { UserID(trusted: userID) } else { nil }
     }
+}
+
+extension Role {
+    /// Returns the highest role that a `role` argument can assign. Groups can assign any role.
+    fileprivate static func highest(named name: String) -> Role? {
+        name == "groups" ? .owner : Role(name: name)
+    }
+}
+
+extension AdminRequest {
+    var person: UserID? { caller?.person }
 
     /// The role that it would give to an account.
     fileprivate var roleGiven: Role? {
         if flag("admin") { return .owner }
-        // Groups may give what only an owner may.
-        return arguments["role"]?.string.flatMap { $0 == "groups" ? .owner : Role(name: $0) }
+        return arguments["role"]?.string.flatMap(Role.highest)
     }
 }
 
@@ -35,13 +46,13 @@ extension AdminFailure {
 
 /// Who may do what: the operator's words for `RoleAdministration`.
 extension AdminCommands {
-    func roles(_ request: AdminRequest) -> RoleAdministration {
-        RoleAdministration(accountService, by: request.person)
+    func roles(_ user: UserID?) -> RoleAdministration {
+        RoleAdministration(accountService, by: user)
     }
 
     /// Throws unless somebody at their desk may, by the rows as they are now. It changes nothing.
     func permit(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) -> Permit {
-        let roles = roles(request)
+        let roles = roles(request.person)
         return try waiting { [gateway] in
             // Who may not do it to anybody learns nothing about names.
             var found = try await roles.require(rule.action)
@@ -61,25 +72,28 @@ extension AdminCommands {
 
     /// Before a command that lets its caller into an account.
     func patronize(_ request: AdminRequest, _ rule: CommandRule) throws(AdminFailure) {
-        guard rule.opensAccount, request.person != nil else { return }
-        let (roles, name) = (roles(request), try request.text("name"))
-        let isNew = ["user.create", "user.invite"].contains(request.command)
+        guard let account = rule.opens, request.person != nil else { return }
+        let (roles, name) = (roles(request.person), try request.text("name"))
+        let isNew = account == .new
         try waiting { try await roles.patronize(name, by: rule.action, isNew: isNew) }
     }
 
-    func giveRole(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let (roles, name) = (roles(request), try request.text("name"))
-        let role = try role(in: request)
+    func giveRole(
+        _ request: RoleAssignRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> AdminValue {
+        let (roles, name) = (roles(caller.person), request.name)
+        let role = try role(named: request.role)
         return Self.value(of: try waiting { try await roles.give(role, to: name) })
     }
 
     /// Nil for `groups`.
-    private func role(in request: AdminRequest) throws(AdminFailure) -> Role? {
-        guard request.roleGiven != nil, !request.flag("admin") else {
+    private func role(named name: String) throws(AdminFailure) -> Role? {
+        guard Role.highest(named: name) != nil else {
             let names = Role.allCases.map(\.name).joined(separator: ", ")
             throw .badArgument("Unknown role. Use one of: \(names), groups.")
         }
-        return Role(name: try request.text("role"))
+        return Role(name: name)
     }
 
     func listRoles() throws(AdminFailure) -> AdminValue {
@@ -97,9 +111,12 @@ extension AdminCommands {
         ]
     }
 
-    func explainAccess(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    func explainAccess(
+        _ request: AccessExplainRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> AdminValue {
         let (roles, who, name) = (
-            roles(request), try request.text("user"), try request.text("permission")
+            roles(caller.person), request.user, request.permission
         )
         guard let action = AccessAction(rawValue: name) ?? CommandRule.all[name]?.action else {
             let names = AccessAction.allCases.map(\.rawValue).joined(separator: ", ")
@@ -110,11 +127,12 @@ extension AdminCommands {
                 """
             )
         }
-        if request.arguments["role"]?.string != nil { _ = try role(in: request) }
-        let on = request.arguments["target"]?.string
+        if let name = request.role { _ = try role(named: name) }
+        let given = request.role.flatMap(Role.highest)
+        let on = request.target
         let (holder, verdict) = try waiting {
             let holder = try await roles.holder(named: who)
-            if holder.userID != request.person { try await roles.require(.readAccess) }
+            if holder.userID != caller.person { try await roles.require(.readAccess) }
             // It tells their role.
             if on != nil { try await roles.require(.readUsers) }
             var subject: RoleHolder?
@@ -123,10 +141,10 @@ extension AdminCommands {
             }
             let chats = action.grant == .accounts && holder.loggedInAnew.obstacle == nil
             let asker: Access.Asker = chats ? .chatSession : .desk(holder)
-            return (holder, Access.decide(asker, action, on: subject, giving: request.roleGiven))
+            return (holder, Access.decide(asker, action, on: subject, giving: given))
         }
         var (may, reason) = (verdict.answer, verdict.reason)
-        if may != .no, let address = request.arguments["from"]?.string,
+        if may != .no, let address = request.from,
             let list = try list(keeping: holder.role, from: action, at: address)
         {
             may = .no

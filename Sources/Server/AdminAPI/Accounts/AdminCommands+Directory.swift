@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import MatrixModel
 import NodeRuntime
@@ -6,7 +7,7 @@ import Providers
 /// People whom an organisation's directory knows.
 extension AdminCommands {
     /// Asks the directory for everybody. `isConfirmed`: whoever it lets in no more is locked, however many they are.
-    func callRoll(isConfirmed: Bool) throws(AdminFailure) -> AdminValue {
+    func callRoll(isConfirmed: Bool) throws(AdminFailure) -> LDAPResponse {
         guard let directory else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",
@@ -16,15 +17,12 @@ extension AdminCommands {
         do {
             let roll = try directory.callRoll()
             if isConfirmed { try directory.act(on: roll, isConfirmed: true) }
-            return [
-                "users": .integer(Int64(roll.total)),
-                "missing": .array(roll.missing.map { .string($0.raw) }),
-                "reappeared": .array(roll.returned.map { .string($0.raw) }),
-                "state": .string(
-                    isConfirmed
-                        ? "missing users were locked" : directory.trouble?.text ?? "ok"
-                ),
-            ]
+            return LDAPResponse(
+                users: Int64(roll.total),
+                missing: roll.missing.map(\.raw),
+                reappeared: roll.returned.map(\.raw),
+                state: isConfirmed ? "missing users were locked" : directory.trouble?.text ?? "ok"
+            )
         } catch let failure as LDAPFailure {
             throw AdminFailure(code: "E-LDAP-UNREACHABLE", message: "\(failure)")
         } catch {

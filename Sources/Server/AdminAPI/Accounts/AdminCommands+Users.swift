@@ -1,4 +1,5 @@
 import Accounts
+import AdminDefinitions
 import AdminProtocol
 import Configuration
 import Encryption
@@ -47,11 +48,11 @@ extension AdminCommands {
         try waiting { [gateway] in try await gateway.perform(action, in: partition) }
     }
 
-    func createUser(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
-        let (password, isGenerated) = try password(request)
-        let displayName = try? request.text("display_name")
-        let isAdministrator = request.flag("admin")
+    func createUser(_ request: UserCreateRequest) throws(AdminFailure) -> AccountResponse {
+        let name = request.name
+        let password = try password(request.password, generate: request.generatePassword)
+        let displayName = request.displayName == "" ? nil : request.displayName
+        let isAdministrator = request.admin
         let user = try waiting { [accounts] in
             try await accounts.create(
                 name,
@@ -60,7 +61,11 @@ extension AdminCommands {
                 isAdministrator: isAdministrator
             )
         }
-        return answer(user, isGenerated ? password : nil, phoneLink: phoneLink)
+        return AccountResponse(
+            userID: user.raw,
+            password: request.generatePassword ? password : nil,
+            phoneLink: phoneLink
+        )
     }
 
     /// Opens Element on a phone, or the shop that has it, with this server chosen. Nil where no other machine can reach
@@ -72,32 +77,24 @@ extension AdminCommands {
         return "https://mobile.element.io/element/?account_provider=\(configuration.server.name)"
     }
 
-    func resetPassword(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
-        let (password, isGenerated) = try password(request)
+    func resetPassword(_ request: PasswordResetRequest) throws(AdminFailure) -> AccountResponse {
+        let name = request.name
+        let password = try password(request.password, generate: request.generatePassword)
         let user = try waiting { [accounts] in
             try await accounts.resetPassword(of: name, to: password)
         }
-        return answer(user, isGenerated ? password : nil)
-    }
-
-    private func answer(
-        _ user: UserID,
-        _ generated: String?,
-        phoneLink: String? = nil
-    ) -> AdminValue {
-        var members: [AdminValue.Member] = [.init("user_id", .string(user.raw))]
-        if let generated { members.append(.init("password", .string(generated))) }
-        if let phoneLink { members.append(.init("phone_link", .string(phoneLink))) }
-        return .object(members)
+        return AccountResponse(
+            userID: user.raw,
+            password: request.generatePassword ? password : nil
+        )
     }
 
     func deactivate(
-        _ request: AdminRequest,
+        _ request: UserDeactivateRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
-        guard request.flag("erase") else {
+        let name = request.name
+        guard request.erase else {
             let user = try waiting { [accounts] in
                 try await accounts.deactivate(name, erase: false)
             }
@@ -109,22 +106,25 @@ extension AdminCommands {
         return .object([.init("user_id", .string(user.raw))] + erasure.members)
     }
 
-    func invite(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
-        let isAdministrator = request.flag("admin")
+    func invite(
+        _ request: UserInviteRequest,
+        by caller: AdminCaller
+    ) throws(AdminFailure) -> InvitationResponse {
+        let name = request.name
+        let isAdministrator = request.admin
         let link = try waiting { [accounts] in
-            try await accounts.invite(name, isAdministrator: isAdministrator, by: request.person)
+            try await accounts.invite(name, isAdministrator: isAdministrator, by: caller.person)
         }
-        return [
-            "link": .string(link),
-            "valid_days": .integer(Int64(AccountAdministration.invitationDays)),
-        ]
+        return InvitationResponse(
+            link: link,
+            validDays: Int64(AccountAdministration.invitationDays)
+        )
     }
 
-    func rescue(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
+    func rescue(_ request: NameRequest, by caller: AdminCaller) throws(AdminFailure) -> AdminValue {
+        let name = request.name
         if let link = try waiting({ [accounts] in
-            try await accounts.rescue(name, by: request.person)
+            try await accounts.rescue(name, by: caller.person)
         }) {
             return ["link": .string(link)]
         }
@@ -132,11 +132,11 @@ extension AdminCommands {
         let user = try waiting { [accounts] in
             try await accounts.resetPassword(of: name, to: password)
         }
-        return answer(user, password)
+        return AdminValue(encoding: AccountResponse(userID: user.raw, password: password))
     }
 
-    func lock(_ request: AdminRequest, _ isLocked: Bool) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
+    func lock(_ request: NameRequest, _ isLocked: Bool) throws(AdminFailure) -> AdminValue {
+        let name = request.name
         let account = try waiting { [accounts] in try await accounts.lock(name, isLocked) }
         return [
             "user_id": .string(account.userID.raw), "locked": .bool(!account.locks.isEmpty),
@@ -144,10 +144,10 @@ extension AdminCommands {
         ]
     }
 
-    func link(_ request: AdminRequest, _ isLinked: Bool) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
-        let provider = try request.text("provider")
-        let subject = try request.text("subject")
+    func link(_ request: UserLinkRequest, _ isLinked: Bool) throws(AdminFailure) -> AdminValue {
+        let name = request.name
+        let provider = request.provider
+        let subject = request.subject
         let account = try waiting { [accounts] in
             try await accounts.link(name, provider, subject, isLinked)
         }
@@ -159,8 +159,8 @@ extension AdminCommands {
         .array(factors.identities.map { .string("\($0.provider) \($0.subject)") })
     }
 
-    func listUsers(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let isShort = request.flag("without_mfa")
+    func listUsers(_ request: UserListRequest) throws(AdminFailure) -> AdminValue {
+        let isShort = request.withoutMFA
         let users = try waiting { [accounts] in
             try await accounts.list().map { ($0, try $0.factors().areAsked) }
         }
@@ -168,8 +168,8 @@ extension AdminCommands {
         return ["users": .array(wanted.map { .object(members(of: $0, hasSecondFactor: $1)) })]
     }
 
-    func showUser(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
+    func showUser(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
+        let name = request.name
         let (account, devices, rooms) = try waiting { [accounts] in
             let account = try await accounts.find(name)
             return (account, try account.devices(), try account.roomsJoined())
@@ -204,9 +204,10 @@ extension AdminCommands {
 
     // MARK: Passwords
 
-    private func password(_ request: AdminRequest) throws(AdminFailure) -> (String, Bool) {
-        if request.flag("generate_password") { return (generatedPassword(), true) }
-        return (try request.text("password"), false)
+    private func password(_ given: String?, generate: Bool) throws(AdminFailure) -> String {
+        if generate { return generatedPassword() }
+        guard let given, !given.isEmpty else { throw .missingArgument("password") }
+        return given
     }
 
     /// 20 letters and digits without look-alikes: about 115 bits.

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import AuditLog
 import AuditTrail
@@ -20,33 +21,33 @@ extension AdminCommands {
         }
     }
 
-    func listLines(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let (search, size) = (try LineSearch(request.arguments), try recordSize())
+    func listLines(_ request: AuditListRequest) throws(AdminFailure) -> AdminValue {
+        let (search, size) = (try LineSearch(request), try recordSize())
         return try reading { try search.run(in: size, read: node.shownLines) }
     }
 
-    func showLine(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let (number, size) = (request.arguments["entry"]?.integer ?? 0, try recordSize())
+    func showLine(_ request: AuditShowRequest) throws(AdminFailure) -> AdminValue {
+        let (number, size) = (request.entry, try recordSize())
         return try reading { try LineSearch.line(number, in: size, read: node.shownLines) }
     }
 
-    func exportLines(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    func exportLines(_ request: AuditPageRequest) throws(AdminFailure) -> AdminValue {
         var page = try page(request) { $0 }
-        if request.flag("identities") {
+        if request.identities {
             page.openers = page.items.map { AuditLine($0)?.openers(by: node.liveKey) ?? [] }
         }
         return page.value
     }
 
-    func witnessLines(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    func witnessLines(_ request: AuditPageRequest) throws(AdminFailure) -> AdminValue {
         try page(request) { MerkleTree.hash(ofLeaf: $0[...]).bytes }.value
     }
 
     private func page(
-        _ request: AdminRequest,
+        _ request: AuditPageRequest,
         of item: ([UInt8]) -> [UInt8]
     ) throws(AdminFailure) -> RecordPage {
-        if request.flag("sign") { _ = try submit(AuditKeeper.signing, to: .audit) }
+        if request.sign { _ = try submit(AuditKeeper.signing, to: .audit) }
         _ = try recordSize()
         return try reading {
             let rows = node.view().reader(.audit)
@@ -56,7 +57,7 @@ extension AdminCommands {
                 )
             }
             var page = RecordPage(checkpoint, by: audit.key)
-            var (next, bytes) = (UInt64(clamping: request.arguments["from"]?.integer ?? 0), 0)
+            var (next, bytes) = (UInt64(clamping: request.from ?? 0), 0)
             while next < checkpoint.size, bytes < Self.pageBytes {
                 let end = Tiles.range(around: next, in: checkpoint.size).upperBound
                 let items = try rows.auditLines(next..<end).map(item)

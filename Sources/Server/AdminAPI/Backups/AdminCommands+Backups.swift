@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import BackupService
 import Backups
@@ -25,13 +26,11 @@ extension AdminCommands {
         try reading { try node.view().reader(.control).backupPlans() }
     }
 
-    func startBackup(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let given = try request.text("target")
+    func startBackup(_ request: BackupStartRequest) throws(AdminFailure) -> AdminValue {
+        let given = request.target
         // Somebody who has no key yet asks whether one has to be made.
-        let recipient = try request.arguments["recipient"].map { _ throws(AdminFailure) in
-            try self.recipient(in: request)
-        }
-        let access = request.arguments["access"]?.string ?? ""
+        let recipient = try request.recipient.map(recipient(from:))
+        let access = request.access ?? ""
         guard given.hasPrefix("/") || !access.isEmpty,
             given.unicodeScalars.allSatisfy({ $0.value >= 0x20 }),
             !given.contains(where: \.isNewline)
@@ -140,8 +139,8 @@ extension AdminCommands {
         }
     }
 
-    func stopBackup(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let target = try request.text("target")
+    func stopBackup(_ request: BackupStopRequest) throws(AdminFailure) -> AdminValue {
+        let target = request.target
         guard try backupPlans().contains(where: { $0.target == target }) else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import BackupService
 import Backups
@@ -12,12 +13,12 @@ import Platform
 /// Backups that are restored for practice.
 extension AdminCommands {
     private func plan(
-        of request: AdminRequest
+        named name: String?
     ) throws(AdminFailure) -> (
         target: String, plan: BackupPlan
     ) {
         let plans = try backupPlans()
-        guard let name = try? request.text("target") else {
+        guard let name, !name.isEmpty else {
             guard let first = plans.first else {
                 throw AdminFailure(
                     code: "M_NOT_FOUND",
@@ -37,10 +38,10 @@ extension AdminCommands {
     }
 
     func drill(
-        _ request: AdminRequest,
+        _ request: DrillRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
-        let (target, plan) = try plan(of: request)
+        let (target, plan) = try plan(named: request.target)
         let done: BackupDrill
         do { done = try drills.run(target, plan, progress) } catch {
             throw AdminFailure.backup(error)
@@ -55,22 +56,20 @@ extension AdminCommands {
     }
 
     /// Somebody restored everything with the recovery key, on a folder of its own, and says what came of it.
-    func noteDrill(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    func noteDrill(_ request: DrillResultRequest) throws(AdminFailure) -> AdminValue {
         // Where it was restored from says it, if nobody named a target.
-        let place = request.arguments["source"]?.string
+        let place = request.source
         let known = try backupPlans().first { $0.target == place }?.target
-        let target = if let known { known } else { try plan(of: request).target }
-        func number(_ name: String) -> UInt64 {
-            UInt64(max(0, request.arguments[name]?.integer ?? 0))
-        }
+        let target = if let known { known } else { try plan(named: request.target).target }
+        func number(_ value: Int64?) -> UInt64 { UInt64(clamping: value ?? 0) }
         let done = BackupDrill(
-            beganAt: WallTime(milliseconds: number("began_at")),
-            milliseconds: number("duration_ms"),
-            moment: WallTime(milliseconds: number("timestamp")),
-            records: number("entries"),
-            messages: number("messages_decrypted"),
+            beganAt: WallTime(milliseconds: number(request.beganAt)),
+            milliseconds: number(request.durationMs),
+            moment: WallTime(milliseconds: number(request.timestamp)),
+            records: number(request.entries),
+            messages: number(request.messagesDecrypted),
             partitions: UInt16(node.map.shipped.count),
-            trouble: String((request.arguments["error"]?.string ?? "").prefix(200))
+            trouble: String((request.error ?? "").prefix(200))
         )
         do { try drills.note(done, .recovery, of: target) } catch {
             throw AdminFailure.backup(error)
@@ -79,7 +78,7 @@ extension AdminCommands {
     }
 
     /// Opens messages from all over the log.
-    func sampleMessages() throws(AdminFailure) -> AdminValue {
+    func sampleMessages() throws(AdminFailure) -> SampleResponse {
         do {
             guard let cut = try node.cutClosedLogs() else {
                 throw CutFailure(
@@ -96,7 +95,7 @@ extension AdminCommands {
                     entries = try cut.entries(of: partition, behind: end, maxBytes: 1 << 20)
                 }
             }
-            return ["messages_decrypted": .integer(Int64(try sample.open(with: node)))]
+            return SampleResponse(messagesDecrypted: Int64(try sample.open(with: node)))
         } catch { throw AdminFailure.backup(error) }
     }
 
@@ -167,8 +166,8 @@ extension AdminCommands {
 
     // MARK: A page for others
 
-    func drillReport(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let (target, plan) = try plan(of: request)
+    func drillReport(_ request: DrillRequest) throws(AdminFailure) -> DrillReportResponse {
+        let (target, plan) = try plan(named: request.target)
         return try reading {
             let found = try drills(of: target, plan)
             guard let last = found.last else {
@@ -186,7 +185,7 @@ extension AdminCommands {
                 last: last,
                 withRecoveryKey: found.withRecoveryKey
             ).text
-            return ["report": .string(try SignedPage.sign(text, by: source.signer))]
+            return DrillReportResponse(report: try SignedPage.sign(text, by: source.signer))
         }
     }
 }

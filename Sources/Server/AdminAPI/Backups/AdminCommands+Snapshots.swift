@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import BackupService
 import Backups
@@ -12,22 +13,22 @@ import Platform
 /// Snapshots of the whole cluster (architecture 2.8).
 extension AdminCommands {
     /// What a recovery file says of the cluster.
-    func showSigner() throws(AdminFailure) -> AdminValue {
+    func showSigner() throws(AdminFailure) -> SignerResponse {
         try reading {
-            [
-                "server_name": .string(node.serverName),
-                "signer": .string(hexadecimal(try source.signer.publicKey.bytes)),
-            ]
+            SignerResponse(
+                serverName: node.serverName,
+                signer: hexadecimal(try source.signer.publicKey.bytes)
+            )
         }
     }
 
     /// Writes everything up to now into one file that only a recovery key opens.
     func exportSnapshot(
-        _ request: AdminRequest,
+        _ request: SnapshotRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
-        let path = try request.text("file")
-        let recipient = try recipient(in: request)
+        let path = request.file
+        let recipient = try recipient(from: request.recipient)
         guard path.hasPrefix("/") else {
             throw AdminFailure(
                 code: "E-ADMIN-ARGUMENT",
@@ -43,7 +44,7 @@ extension AdminCommands {
         }
         do {
             var cut = try node.cutLogs()
-            if let moment = request.arguments["to"]?.string {
+            if let moment = request.to {
                 guard let time = parseUTC(moment) else {
                     throw AdminFailure(
                         code: "E-RESTORE-TIME",
@@ -86,8 +87,7 @@ extension AdminCommands {
         } catch { throw AdminFailure.backup(error) }
     }
 
-    func recipient(in request: AdminRequest) throws(AdminFailure) -> RecoveryRecipient {
-        let key = try request.text("recipient")
+    func recipient(from key: String) throws(AdminFailure) -> RecoveryRecipient {
         guard let bytes = hexadecimalBytes(key), let recipient = try? RecoveryRecipient(bytes)
         else {
             throw AdminFailure(

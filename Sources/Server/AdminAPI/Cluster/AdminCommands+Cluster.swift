@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import Encryption
 import Glibc
@@ -26,8 +27,8 @@ extension AdminCommands {
 
     // MARK: Joining
 
-    func addNode(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
+    func addNode(_ request: NodeAddRequest) throws(AdminFailure) -> JoinTokenResponse {
+        let name = request.name
         let this = try listen(request)
         guard let address = this.peer.address else {
             throw AdminFailure(
@@ -42,15 +43,15 @@ extension AdminCommands {
         )
         _ = try submit(.setJoinToken(SetJoinToken(name: name, token: token)), to: .control)
         let line = JoinLine(host: this.peer.key, secret: secret, address: address)
-        return [
-            "name": .string(name),
-            "token": .string(line.description),
-            "expires_at": .integer(Int64(clamping: token.expiresAt.milliseconds)),
-        ]
+        return JoinTokenResponse(
+            name: name,
+            token: line.description,
+            expiresAt: Int64(clamping: token.expiresAt.milliseconds)
+        )
     }
 
     /// Has this node listen for others, as the first thing that makes a cluster of it.
-    private func listen(_ request: AdminRequest) throws(AdminFailure) -> NamedPeer {
+    private func listen(_ request: NodeAddRequest) throws(AdminFailure) -> NamedPeer {
         let given = try givenAddress(request)
         if given == nil, let own = cluster.own, try isKnownToAll(own) { return own }
         let known = given?.host ?? cluster.own?.peer.address?.host
@@ -81,9 +82,9 @@ extension AdminCommands {
 
     /// Without a port for one that has none.
     private func givenAddress(
-        _ request: AdminRequest
+        _ request: NodeAddRequest
     ) throws(AdminFailure) -> (host: String, port: UInt16?)? {
-        guard let text = try? request.text("address") else { return nil }
+        guard let text = request.address, !text.isEmpty else { return nil }
         guard let given = PeerAddress.parts(of: text) else {
             throw .badArgument("Invalid address \(text). Use the form HOST or HOST:PORT.")
         }
@@ -137,8 +138,8 @@ extension AdminCommands {
         ]
     }
 
-    func revokeJoinToken(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
+    func revokeJoinToken(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
+        let name = request.name
         _ = try submit(.setJoinToken(SetJoinToken(name: name, token: nil)), to: .control)
         return ["name": .string(name), "revoked": true]
     }
@@ -147,11 +148,11 @@ extension AdminCommands {
 
     /// Leaders stay where they are when a node comes back: this is for whoever wants them elsewhere.
     func transferLeads(
-        _ request: AdminRequest,
+        _ request: NameRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
         let before = try view.picture()
-        let found = try view.find(try request.text("name"), before)
+        let found = try view.find(request.name, before)
         let votes = before.nodes.first { $0.id == found.id }?.votes ?? 0
         guard before.isUp(found.id), votes > 0, found.row?.standing != .draining else {
             throw AdminFailure(
@@ -183,11 +184,11 @@ extension AdminCommands {
     // MARK: Leaving
 
     func drainNode(
-        _ request: AdminRequest,
+        _ request: NameRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
         let before = try view.picture()
-        let found = try view.find(try request.text("name"), before)
+        let found = try view.find(request.name, before)
         guard before.nodes.contains(where: { $0.id != found.id && before.isUp($0.id) }) else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
@@ -237,8 +238,8 @@ extension AdminCommands {
         }
     }
 
-    func undrainNode(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let found = try view.find(try request.text("name"), try view.picture())
+    func undrainNode(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
+        let found = try view.find(request.name, try view.picture())
         guard let row = found.row else {
             throw AdminFailure(code: "M_FORBIDDEN", message: "Node \(found.name) is not drained.")
         }
@@ -246,9 +247,9 @@ extension AdminCommands {
         return ["name": .string(found.name), "draining": false]
     }
 
-    func removeNode(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    func removeNode(_ request: NodeRemoveRequest) throws(AdminFailure) -> AdminValue {
         let picture = try view.picture()
-        let found = try view.find(try request.text("name"), picture)
+        let found = try view.find(request.name, picture)
         guard picture.nodes.contains(where: { $0.id != found.id && picture.isUp($0.id) }) else {
             throw AdminFailure(
                 code: "E-CLUSTER-QUORUM",
@@ -266,7 +267,7 @@ extension AdminCommands {
                     + "would have no quorum. Start the nodes that are down, or add a node first."
             )
         }
-        if !request.flag("force"),
+        if !request.force,
             let files = try view.filesBehind(without: found.id, picture, isForGood: true)
         {
             throw AdminFailure(

@@ -1,4 +1,5 @@
 import Accounts
+import AdminDefinitions
 import AdminProtocol
 import Configuration
 import Homeserver
@@ -9,8 +10,8 @@ import Reading
 extension AdminCommands {
     private var media: MediaAdministration { MediaAdministration(accountService) }
 
-    func listMedia(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let name = try request.text("name")
+    func listMedia(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
+        let name = request.name
         let server = configuration.server.name
         let lines = try waiting { [media] in try await media.list(name) }.map {
             line -> AdminValue in
@@ -25,19 +26,19 @@ extension AdminCommands {
         return ["files": .array(lines)]
     }
 
-    func quarantineMedia(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let uri = try request.text("uri")
-        let isQuarantined = !request.flag("release")
+    func quarantineMedia(_ request: MediaQuarantineRequest) throws(AdminFailure) -> AdminValue {
+        let uri = request.uri
+        let isQuarantined = !request.release
         try waiting { [media] in try await media.quarantine(uri, isQuarantined) }
         return ["uri": .string(uri), "quarantined": .bool(isQuarantined)]
     }
 
-    func purgeMedia(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        if let name = request.arguments["name"]?.string {
+    func purgeMedia(_ request: MediaPurgeRequest) throws(AdminFailure) -> AdminValue {
+        if let name = request.name {
             let count = try waiting { [media] in try await media.purgeAll(of: name) }
             return ["name": .string(name), "files_removed": .integer(Int64(count))]
         }
-        let uri = try request.text("uri")
+        guard let uri = request.uri, !uri.isEmpty else { throw .missingArgument("uri") }
         try waiting { [media] in try await media.purge(uri) }
         return ["uri": .string(uri), "files_removed": .integer(1)]
     }

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import GatewayCore
 import Homeserver
@@ -33,8 +34,8 @@ extension AdminCommands {
         return ["reports": .array(lines)]
     }
 
-    func closeReport(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        let id = try request.text("id")
+    func closeReport(_ request: IDRequest) throws(AdminFailure) -> AdminValue {
+        let id = request.id
         guard let one = try openReports().first(where: { name($0) == id }) else {
             throw AdminFailure(
                 code: "M_NOT_FOUND",

@@ -1,3 +1,4 @@
+package import AdminDefinitions
 package import AdminProtocol
 import Backups
 package import Configuration
@@ -33,7 +34,7 @@ package struct ClusterRecovery: Sendable {
     private var node: RocksNode { view.node }
 
     package func run(
-        _ request: AdminRequest,
+        _ request: RecoverRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
         try checkMajorityIsLost()
@@ -55,7 +56,7 @@ package struct ClusterRecovery: Sendable {
                     by: view.links,
                     keys: &keys
                 )
-                return try run(&survivor, isMeant: request.flag("confirm"), progress)
+                return try run(&survivor, isMeant: request.confirm, progress)
             }
             if let result { return result }
             throw AdminFailure(

@@ -1,3 +1,4 @@
+import AdminDefinitions
 package import AdminProtocol
 import AuditLog
 import Homeserver
@@ -5,16 +6,8 @@ import MatrixModel
 import Primitives
 
 extension AuditAct {
-    /// Arguments that are recorded, by command: a needless one would say what never happened, and take room for ever.
-    private static let recorded: [String: [String]] = [
-        "user.create": ["admin"], "user.invite": ["admin"], "user.deactivate": ["erase"],
-        "user.link": ["provider", "subject"],
-        "user.unlink": ["provider", "subject"], "role.assign": ["role"],
-        "access.change": ["role", "listener", "edit", "networks"], "media.quarantine": ["release"],
-        "audit.show": ["entry"], "audit.export": ["from", "identities"], "snapshot.export": ["to"],
-        "backup.restore": ["to"], "log.accept-loss": ["loss_ids"], "cluster.add": ["address"],
-        "cluster.address": ["addresses"], "cluster.remove": ["force"],
-    ]
+    /// The audited arguments of actions that are not admin commands.
+    private static let otherArguments = ["backup.restore": ["to"]]
     /// Which argument says what a command is about, by its noun: the first that it has. A needless one says nothing.
     private static let subjects: [Substring: [String]] = [
         "user": ["name"], "role": ["name"], "cluster": ["name"], "keys": ["room_id"],
@@ -43,7 +36,8 @@ extension AuditAct {
         case .person(let user, let from): (actor, address) = (ByteString(user), from)
         case nil: break
         }
-        for name in Self.recorded[request.command] ?? [] {
+        let audited = CommandRule.all[request.command]?.auditedArguments
+        for name in audited ?? Self.otherArguments[request.command] ?? [] {
             guard let text = said(name) else { continue }
             let detail = AuditDetail("arg_\(name)", text)
             if Self.sealed.contains(name) {

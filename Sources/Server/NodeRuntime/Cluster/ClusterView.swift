@@ -1,3 +1,4 @@
+package import AdminDefinitions
 package import AdminProtocol
 package import Homeserver
 import Keyspace
@@ -62,17 +63,6 @@ package struct ClusterView: Sendable {
         return found
     }
 
-    /// Nil for what is no question about the cluster as it is.
-    package func answer(_ request: AdminRequest) throws(AdminFailure) -> AdminValue? {
-        switch request.command {
-        case "cluster.status": try status()
-        case "cluster.can-stop": try canStop(request)
-        case "cluster.show": try show(request)
-        case "cluster.address": try move(request)
-        default: nil
-        }
-    }
-
     /// Returns the `cluster` section of `warbler status`, without contacting other nodes.
     package func summary() throws(AdminFailure) -> AdminValue {
         let picture = try picture()
@@ -93,7 +83,7 @@ package struct ClusterView: Sendable {
         ]
     }
 
-    private func status() throws(AdminFailure) -> AdminValue {
+    package func status() throws(AdminFailure) -> AdminValue {
         let picture = try picture()
         let nodes = try nodes(picture)
         let own = nodes.first { $0.id == picture.own }?.name ?? "node-\(picture.own)"
@@ -137,16 +127,16 @@ package struct ClusterView: Sendable {
         ]
     }
 
-    private func show(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    package func show(_ request: NameRequest) throws(AdminFailure) -> AdminValue {
         let picture = try picture()
-        return line(try find(try request.text("name"), picture), picture)
+        return line(try find(request.name, picture), picture)
     }
 
     /// Addresses of this node, or of any with `NAME=` before them, for when machines got others. It needs nobody's
     /// consent: without them, there may be no quorum.
-    private func move(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    package func move(_ request: NodeAddressRequest) throws(AdminFailure) -> AdminValue {
         var places: [ClusterLinks.Place] = []
-        for text in (request.arguments["addresses"]?.array ?? []).compactMap(\.string) {
+        for text in request.addresses {
             let words = text.split(separator: "=", maxSplits: 1).map(String.init)
             guard let last = words.last, let (host, port) = PeerAddress.parts(of: last) else {
                 throw .badArgument("Invalid address \(text). Use the form [NAME=]HOST[:PORT].")
@@ -225,10 +215,10 @@ package struct ClusterView: Sendable {
         }
     }
 
-    private func canStop(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
+    package func canStop(_ request: CanStopRequest) throws(AdminFailure) -> AdminValue {
         let picture = try picture()
         let node =
-            try (try? request.text("name")).map { name throws(AdminFailure) in
+            try (request.name == "" ? nil : request.name).map { name throws(AdminFailure) in
                 try find(name, picture)
             } ?? Known(id: picture.own)
         guard picture.awaited == 0 else {

@@ -1,5 +1,5 @@
-import PeerLinks
-import Primitives
+package import PeerLinks
+package import Primitives
 
 /// Who is who in the cluster, as this node knew last: enough to find the others before it has a partition,
 /// and after it has lost its log. The control plane's rows say the same, and are copied here whenever they
@@ -9,7 +9,7 @@ import Primitives
 ///     self 2 8449
 ///     node 1 a 10.0.0.1:8449 5f0c… member
 ///     node 2 b 10.0.0.2:8449 91aa… member
-struct PeersFile: Equatable {
+package struct PeersFile: Equatable {
     var own: NodeID
     /// Where this node listens for the others.
     var port: UInt16
@@ -18,10 +18,10 @@ struct PeersFile: Equatable {
 
     private static let title = "warbler peers 1"
 
-    static func path(in directory: String) -> String { directory + "/peers" }
+    package static func path(in directory: String) -> String { directory + "/peers" }
 
     /// Nil for a node by itself that nobody was let in by.
-    static func read(in directory: String) throws -> PeersFile? {
+    package static func read(in directory: String) throws -> PeersFile? {
         let path = path(in: directory)
         guard let text = TextFile.read(path) else { return nil }
         guard let file = PeersFile(text) else {
@@ -34,21 +34,23 @@ struct PeersFile: Equatable {
         return file
     }
 
-    func write(in directory: String) throws {
+    package func write(in directory: String) throws {
         try TextFile.write(text, to: Self.path(in: directory))
     }
 
-    init(own: NodeID, port: UInt16, nodes: [NamedPeer]) {
+    package init(own: NodeID, port: UInt16, nodes: [NamedPeer]) {
         self.own = own
         self.port = port
         self.nodes = nodes
     }
 
     /// The other nodes that belong, in order.
-    var others: [NamedPeer] { nodes.filter { $0.peer.node != own && $0.peer.standing == .member } }
+    package var others: [NamedPeer] {
+        nodes.filter { $0.peer.node != own && $0.peer.standing == .member }
+    }
 
     /// Whether the others do without this node for good, as far as it knows.
-    var isRemoved: Bool { nodes.first { $0.peer.node == own }?.peer.standing == .removed }
+    package var isRemoved: Bool { nodes.first { $0.peer.node == own }?.peer.standing == .removed }
 
     var text: String {
         var lines = [Self.title, "self \(own) \(port)"]

@@ -56,7 +56,7 @@ package struct FolderIdentity {
     }
 
     /// Writes it into a folder that is new, and holds any other against it.
-    func check(in directory: String, willBegin: (String) throws -> Void) throws {
+    package func check(in directory: String, willBegin: (String) throws -> Void) throws {
         let path = Self.path(in: directory)
         guard let found = TextFile.read(path) else {
             guard !NodeFiles.hasLog(directory) else {

@@ -6,7 +6,7 @@ package enum RestoreMarker {
 
     /// Throws `E-RESTORE-INTERRUPTED` if the marker exists. A node must not start on a partly
     /// restored log, because it cannot distinguish that log from a complete one.
-    static func checkIsAbsent(in directory: String) throws {
+    package static func checkIsAbsent(in directory: String) throws {
         guard access(path(in: directory), F_OK) != 0 else {
             throw StartFailure(
                 "E-RESTORE-INTERRUPTED",

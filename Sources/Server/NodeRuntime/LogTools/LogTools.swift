@@ -1,3 +1,4 @@
+package import AdminDefinitions
 package import AdminProtocol
 import Glibc
 import Homeserver
@@ -21,8 +22,8 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
         "Invalid partition. Specify a number from 0 to 65535, `keys` or `audit`."
     }
 
-    private func partitions(_ request: AdminRequest) throws(AdminFailure) -> [PartitionID] {
-        if let number = request.arguments["partition"] {
+    private func partitions(_ request: LogVerifyRequest) throws(AdminFailure) -> [PartitionID] {
+        if let number = request.partition {
             guard let partition = PartitionID(argument: number) else {
                 throw .badArgument(Self.invalidPartition)
             }
@@ -40,7 +41,7 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
     /// Reads every record of the log, follows every chain, checks every body, and holds the end
     /// of each against the mark.
     func examine(
-        _ request: AdminRequest,
+        _ request: LogVerifyRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> [LogExamination] {
         let all = try partitions(request)
@@ -66,7 +67,7 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
 
     /// - Parameter damage: Of the files this log was copied from.
     package func verify(
-        _ request: AdminRequest,
+        _ request: LogVerifyRequest,
         _ progress: (AdminValue) -> Void,
         damage: [DatabaseCopy.Damage] = []
     ) throws(AdminFailure) -> AdminValue {
@@ -79,15 +80,15 @@ package struct LogTools<Log: KeyValueReader, Rows: KeyValueReader> {
     }
 
     /// Headers and kinds of facts; never content.
-    package func inspect(_ request: AdminRequest) throws(AdminFailure) -> AdminValue {
-        guard let partition = request.arguments["partition"].flatMap(PartitionID.init(argument:))
+    package func inspect(_ request: LogInspectRequest) throws(AdminFailure) -> AdminValue {
+        guard let partition = PartitionID(argument: request.partition)
         else { throw .badArgument(Self.invalidPartition) }
         let log = try storing { try recovery.recover(partition).log }
         let first = max(
-            UInt64(clamping: request.arguments["from"]?.integer ?? 1),
+            UInt64(clamping: request.from ?? 1),
             log.firstIndex.raw
         )
-        let count = min(UInt64(clamping: request.arguments["count"]?.integer ?? 20), 1_000)
+        let count = min(UInt64(clamping: request.count ?? 20), 1_000)
         var records: [AdminValue] = []
         var index = first
         while index <= log.lastIndex.raw, index < first + count {

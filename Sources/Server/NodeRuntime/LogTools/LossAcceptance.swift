@@ -1,3 +1,4 @@
+package import AdminDefinitions
 package import AdminProtocol
 import Glibc
 import Homeserver
@@ -28,16 +29,16 @@ package struct LossAcceptance {
     }
 
     package func run(
-        _ request: AdminRequest,
+        _ request: AcceptLossRequest,
         _ progress: (AdminValue) -> Void
     ) throws(AdminFailure) -> AdminValue {
         let copy = try files.undamagedLog()
         let recovery = LogRecovery(log: copy.store, rows: files.state, mark: files.mark.found)
         // All partitions, whatever is asked for: a new mark must know every one of them.
-        let everything = AdminRequest(command: request.command)
+        let everything = LogVerifyRequest()
         let found = try LogTools(recovery: recovery).examine(everything, progress)
         let list = LossList(found, copy.damage)
-        let words = (request.arguments["loss_ids"]?.array ?? []).compactMap(\.string)
+        let words = request.lossIDs
         guard !list.isEmpty else {
             throw AdminFailure(
                 code: "E-LOG-INTACT",
@@ -53,7 +54,10 @@ package struct LossAcceptance {
                 ? one.keeping { words.contains("\(one.partition):\($0.first)-\($0.last)") } : nil
         }
         try checkIsAlone(recovery)
-        try DeferredActs(in: files.directory).add(offline: request, .begun)
+        try DeferredActs(in: files.directory).add(
+            offline: AdminRequest(\.logAcceptLoss, request),
+            .begun
+        )
         var accepted: [AdminValue] = []
         var movedRows: String?
         let log = files.logDatabase.options.path
@@ -75,7 +79,7 @@ package struct LossAcceptance {
             logger.record(.warning, "previous log moved aside", [.file: LogValue(movedLog)])
             try files.mark.keep(marks)
         } catch { throw AdminFailure(code: "E-DISK-IO", message: "\(error)") }
-        try DeferredActs(in: files.directory).add(offline: request)
+        try DeferredActs(in: files.directory).add(offline: AdminRequest(\.logAcceptLoss, request))
         let left = list.words.filter { !words.contains($0) }
         return [
             "accepted": .array(accepted), "remaining": .array(left.map { .string($0) }),

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import AuditLog
@@ -30,12 +31,12 @@ struct RecordOptions: ParsableArguments {
     var export: String?
     @OptionGroup var node: NodeOptions
 
-    func call(
-        _ command: String,
-        _ arguments: AdminValue,
+    func call<Request>(
+        _ key: CommandKey<Request, AdminValue>,
+        _ request: Request,
         offline: (ExportFolder) throws -> AdminValue
     ) throws -> AdminValue {
-        guard let export else { return try node.call(command, arguments) }
+        guard let export else { return try node.call(key, request) }
         return try withRecordFiles { try offline(try ExportFolder(export)) }
     }
 }
@@ -90,13 +91,16 @@ struct AuditList: ParsableCommand {
     @OptionGroup var record: RecordOptions
 
     func run() throws {
-        func text(_ given: String?) -> AdminValue { given.map { .string($0) } ?? .null }
-        let arguments: AdminValue = [
-            "user": text(user), "action": text(action), "since": text(since), "until": text(until),
-            "before": before.map { .integer($0) } ?? .null, "count": .integer(count),
-        ]
-        let answer = try record.call("audit.list", arguments) {
-            try LineSearch(arguments).run(in: $0.checkpoint.size, read: $0.lines)
+        let request = AuditListRequest(
+            user: user,
+            action: action,
+            since: since,
+            until: until,
+            before: before,
+            count: count
+        )
+        let answer = try record.call(\.auditList, request) {
+            try LineSearch(request).run(in: $0.checkpoint.size, read: $0.lines)
         }
         guard !record.node.json else { return record.node.show(answer) }
         record.node.show(.array((answer["entries"]?.array ?? []).map(Self.row)))
@@ -125,7 +129,7 @@ struct AuditShow: ParsableCommand {
     @OptionGroup var record: RecordOptions
 
     func run() throws {
-        let answer = try record.call("audit.show", ["entry": .integer(number)]) {
+        let answer = try record.call(\.auditShow, .init(entry: number)) {
             try LineSearch.line(number, in: $0.checkpoint.size, read: $0.lines)
         }
         record.node.show(answer)
@@ -145,7 +149,7 @@ struct AuditStatus: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call("audit.status")
+        let answer = try node.call(\.auditStatus)
         node.show(answer)
         if answer["syslog"]?["error"]?.string != nil { throw Outcome.damaged }
     }

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import AuditLog
@@ -35,12 +36,12 @@ struct AuditExport: ParsableCommand {
         let export = try withRecordFiles {
             defer { progress.end() }
             return try ExportFolder(writing: folder) { index, isFirst in
-                let arguments = RecordPage.arguments(
-                    index,
-                    isFirst,
-                    includeIdentities: includeIdentities
+                let request = AuditPageRequest(
+                    from: Int64(index),
+                    sign: isFirst,
+                    identities: includeIdentities
                 )
-                return try RecordPage(try node.call("audit.export", arguments))
+                return try RecordPage(try node.call(\.auditExport, request))
             } progress: { lines, all in
                 if lines < all { progress.show(["entries": .string("\(lines) of \(all)")]) }
             }
@@ -135,18 +136,5 @@ struct AuditVerify: ParsableCommand {
         return try ExportFolder(folder).verify(against: kept, witness: witness) { lines in
             if lines.isMultiple(of: 1 << 19) { progress.show(["entries": .integer(Int64(lines))]) }
         }
-    }
-}
-
-extension RecordPage {
-    static func arguments(
-        _ index: UInt64,
-        _ isFirst: Bool,
-        includeIdentities: Bool = false
-    ) -> AdminValue {
-        [
-            "from": .integer(Int64(index)), "sign": .bool(isFirst),
-            "identities": .bool(includeIdentities),
-        ]
     }
 }

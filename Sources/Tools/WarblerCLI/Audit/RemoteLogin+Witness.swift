@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import AuditTrail
 
@@ -9,8 +10,8 @@ extension RemoteLogin {
     func bearWitness() {
         do {
             try witness.follow { index, isFirst in
-                let arguments = RecordPage.arguments(index, isFirst)
-                let request = AdminRequest(command: "audit.witness", arguments: arguments)
+                let arguments = AuditPageRequest(from: Int64(index), sign: isFirst)
+                let request = AdminRequest(\.auditWitness, arguments)
                 return try RecordPage(try server.call(request, token: token) { _ in })
             }
         } catch let failure as AdminFailure {

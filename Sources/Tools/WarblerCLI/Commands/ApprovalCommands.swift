@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
@@ -29,7 +30,7 @@ struct ApprovalList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call("approval.list")
+        let answer = try node.call(\.approvalList)
         node.show(node.json ? answer : answer["approvals"] ?? answer)
     }
 }
@@ -43,7 +44,7 @@ struct ApprovalShow: ParsableCommand {
     @Argument(help: "The request ID, as shown by `warbler approval list`.") var id: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("approval.show", ["id": .string(id)])) }
+    func run() throws { node.show(try node.call(\.approvalShow, .init(id: id))) }
 }
 
 struct ApprovalApprove: ParsableCommand {
@@ -63,9 +64,7 @@ struct ApprovalApprove: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(
-            try node.call("approval.approve", ["id": .string(id), "target": .string(target)])
-        )
+        node.show(try node.call(\.approvalApprove, .init(id: id, target: target)))
     }
 }
 
@@ -82,5 +81,5 @@ struct ApprovalCancel: ParsableCommand {
     @Argument(help: "The request ID, as shown by `warbler approval list`.") var id: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("approval.cancel", ["id": .string(id)])) }
+    func run() throws { node.show(try node.call(\.approvalCancel, .init(id: id))) }
 }

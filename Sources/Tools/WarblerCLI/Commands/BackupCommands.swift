@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import Backups
@@ -58,21 +59,20 @@ struct BackupStart: ParsableCommand {
                 Outcome.refused
             )
         }
-        let place: [AdminValue.Member] = [
-            .init("target", .string(remote == nil ? fullPath(target) : target)),
-            .init("access", .string(section ?? "")),
-        ]
+        var request = BackupStartRequest(
+            target: remote == nil ? fullPath(target) : target,
+            access: section ?? ""
+        )
         // Where backups lie already, a new key would be the wrong one.
-        if try recovery.read() == nil { _ = try node.call("backup.start", .object(place)) }
+        if try recovery.read() == nil { _ = try node.call(\.backupStart, request) }
         let recipient: RecoveryRecipient
         do { recipient = try recovery.readOrMake(for: node).key.recipient } catch let code
             as ExitCode
         {
             throw code
         } catch { throw Outcome.fail("\(error)", Outcome.refused) }
-        let key = AdminValue.Member("recipient", .string(hexadecimal(recipient.bytes)))
-        let arguments = AdminValue.object(place + [key])
-        let answer = try node.call("backup.start", arguments)
+        request.recipient = hexadecimal(recipient.bytes)
+        let answer = try node.call(\.backupStart, request)
         if let place = answer["target"]?.string { try recovery.note(place, section: section) }
         node.show(answer)
     }
@@ -102,7 +102,7 @@ struct BackupStatus: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call("backup.status")
+        let answer = try node.call(\.backupStatus)
         node.show(answer)
         guard answer["healthy"]?.bool != true else { return }
         if answer["targets"]?.array?.isEmpty == true {
@@ -166,15 +166,7 @@ struct BackupStop: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(
-            try node.call(
-                "backup.stop",
-                [
-                    "target": .string(
-                        RecoveryFile.remote(of: target) == nil ? fullPath(target) : target
-                    )
-                ]
-            )
-        )
+        let place = RecoveryFile.remote(of: target) == nil ? fullPath(target) : target
+        node.show(try node.call(\.backupStop, .init(target: place)))
     }
 }

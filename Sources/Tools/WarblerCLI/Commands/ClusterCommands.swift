@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
@@ -43,7 +44,7 @@ struct ClusterStatus: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("cluster.status")) }
+    func run() throws { node.show(try node.call(\.clusterStatus)) }
 }
 
 struct ClusterAdd: ParsableCommand {
@@ -73,16 +74,14 @@ struct ClusterAdd: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        var arguments: [AdminValue.Member] = [.init("name", .string(name))]
-        if let address { arguments.append(.init("address", .string(address))) }
-        let answer = try node.call("cluster.add", .object(arguments))
-        guard !node.json, let token = answer["token"]?.string else { return node.show(answer) }
-        let expiry = Report.time(milliseconds: answer["expires_at"]?.integer ?? 0)
+        let answer = try node.call(\.clusterAdd, .init(name: name, address: address))
+        guard !node.json else { return node.show(answer) }
+        let expiry = Report.time(milliseconds: answer.expiresAt)
         Terminal.show(
             """
             Run this command on the new machine, in a checkout of the same Warbler version:
 
-                Deploy/run --join \(token)
+                Deploy/run --join \(answer.token)
 
             The join token can be used once and expires at \(expiry).
             Keep it secret: it gives access to all data in the cluster.
@@ -108,7 +107,7 @@ struct ClusterDrain: ParsableCommand {
     @Argument(help: "The name or numeric ID of the node.") var name: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("cluster.drain", ["name": .string(name)])) }
+    func run() throws { node.show(try node.call(\.clusterDrain, .init(name: name))) }
 }
 
 struct ClusterUndrain: ParsableCommand {
@@ -120,7 +119,7 @@ struct ClusterUndrain: ParsableCommand {
     @Argument(help: "The name or numeric ID of the node.") var name: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("cluster.undrain", ["name": .string(name)])) }
+    func run() throws { node.show(try node.call(\.clusterUndrain, .init(name: name))) }
 }
 
 struct ClusterTransfer: ParsableCommand {
@@ -138,7 +137,7 @@ struct ClusterTransfer: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call("cluster.transfer-leadership", ["name": .string(name)]))
+        node.show(try node.call(\.clusterTransferLeadership, .init(name: name)))
     }
 }
 
@@ -168,7 +167,7 @@ struct ClusterRemove: ParsableCommand {
 
     func run() throws {
         if !yes {
-            let found = try node.call("cluster.show", ["name": .string(name)])
+            let found = try node.call(\.clusterShow, .init(name: name))
             func text(_ key: String) -> String { found[key].map { Report.text($0) } ?? "?" }
             Terminal.note(
                 """
@@ -180,9 +179,7 @@ struct ClusterRemove: ParsableCommand {
                 throw Outcome.fail("Cancelled. The node was not removed.", Outcome.refused)
             }
         }
-        node.show(
-            try node.call("cluster.remove", ["name": .string(name), "force": .bool(force)])
-        )
+        node.show(try node.call(\.clusterRemove, .init(name: name, force: force)))
     }
 }
 
@@ -213,8 +210,7 @@ struct ClusterAddress: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let list = AdminValue.array(addresses.map { .string($0) })
-        node.show(try node.call("cluster.address", ["addresses": list]))
+        node.show(try node.call(\.clusterAddress, .init(addresses: addresses)))
     }
 }
 
@@ -234,8 +230,7 @@ struct ClusterCanStop: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let arguments = name.map { [AdminValue.Member("name", .string($0))] } ?? []
-        node.show(try node.call("cluster.can-stop", .object(arguments)))
+        node.show(try node.call(\.clusterCanStop, .init(name: name)))
     }
 }
 
@@ -262,7 +257,7 @@ struct ClusterRecover: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call("cluster.recover", ["confirm": .bool(yes)])
+        let answer = try node.call(\.clusterRecover, .init(confirm: yes))
         guard yes else { return node.show(answer) }
         try node.awaitStart()
         node.show(answer)
@@ -294,7 +289,7 @@ struct ClusterTokenList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call("cluster.token.list")
+        let answer = try node.call(\.clusterTokenList)
         node.show(node.json ? answer : answer["tokens"] ?? answer)
     }
 }
@@ -308,5 +303,5 @@ struct ClusterTokenRevoke: ParsableCommand {
     @Argument(help: "The node name that was passed to `warbler cluster add`.") var name: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("cluster.token.revoke", ["name": .string(name)])) }
+    func run() throws { node.show(try node.call(\.clusterTokenRevoke, .init(name: name))) }
 }

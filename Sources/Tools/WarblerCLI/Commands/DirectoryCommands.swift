@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
@@ -23,7 +24,7 @@ struct DirectoryCheck: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("ldap.check")) }
+    func run() throws { node.show(try node.call(\.ldapCheck)) }
 }
 
 struct DirectoryConfirm: ParsableCommand {
@@ -37,12 +38,12 @@ struct DirectoryConfirm: ParsableCommand {
 
     func run() throws {
         if !yes {
-            let missing = try node.call("ldap.check")["missing"]?.array?.count ?? 0
+            let missing = try node.call(\.ldapCheck).missing.count
             Terminal.note("Lock \(missing) accounts that are missing from LDAP? [yes/no] ")
             guard readLine() == "yes" else {
                 throw Outcome.fail("Cancelled. No changes were made.", Outcome.refused)
             }
         }
-        node.show(try node.call("ldap.confirm"))
+        node.show(try node.call(\.ldapConfirm))
     }
 }

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import Backups
@@ -59,9 +60,8 @@ struct BackupDrillCommand: ParsableCommand {
     }
 
     func run() throws {
-        let named = place.map { [AdminValue.Member("target", .string($0))] } ?? []
         guard let recoveryFile else {
-            return node.show(try node.call("backup.drill", .object(named)))
+            return node.show(try node.call(\.backupDrill, .init(target: place)))
         }
         // What is wrong on this machine says nothing about the backup.
         var key = RecoveryOption()
@@ -72,13 +72,9 @@ struct BackupDrillCommand: ParsableCommand {
             throw Outcome.fail(Self.message(error), Outcome.refused)
         }
         defer { server.remove() }
-        var note: [AdminValue.Member] = [
-            .init("began_at", .integer(Int64(WallTime.now.milliseconds)))
-        ]
+        var result = DrillResultRequest(target: place, beganAt: Int64(WallTime.now.milliseconds))
         do {
-            let done = try drill(on: server, with: recoveryFile)
-            node.show(.object(done.shown))
-            note += done.noted
+            node.show(try drill(on: server, with: recoveryFile, into: &result))
         } catch {
             guard !DrillServer.wasInterrupted else {
                 throw Outcome.fail(
@@ -88,14 +84,12 @@ struct BackupDrillCommand: ParsableCommand {
             }
             let trouble = Self.message(error)
             // The alarm is for everybody.
-            _ = try? node.call(
-                "backup.note-drill",
-                .object(named + note + [.init("error", .string(trouble))])
-            )
+            result.error = trouble
+            _ = try? node.call(\.backupNoteDrill, result)
             throw Outcome.fail("The restore drill failed: \(trouble)", Outcome.damaged)
         }
         // What was tried is worth knowing even where the server does not run.
-        _ = try node.call("backup.note-drill", .object(named + note))
+        _ = try node.call(\.backupNoteDrill, result)
     }
 
     private static func message(_ error: any Error) -> String {
@@ -104,29 +98,26 @@ struct BackupDrillCommand: ParsableCommand {
 
     private func drill(
         on server: DrillServer,
-        with recoveryFile: String
-    ) throws -> (shown: [AdminValue.Member], noted: [AdminValue.Member]) {
+        with recoveryFile: String,
+        into result: inout DrillResultRequest
+    ) throws -> AdminValue {
         let began = WallTime.now
         Terminal.note("Restoring the backup into a temporary directory in \(parent)\n")
         let restored = try server.restore(with: recoveryFile, from: place)
         Terminal.note("Starting a temporary server from the restored data\n")
-        let opened = try server.ask("messages.sample")["messages_decrypted"] ?? 0
+        let opened = try server.ask(\.messagesSample).messagesDecrypted
         let taken = WallTime.now.milliseconds(since: began)
-        let both: [AdminValue.Member] = [
-            .init("entries", restored["entries"] ?? 0), .init("messages_decrypted", opened),
+        result.source = restored["source"]?.string
+        result.durationMs = Int64(taken)
+        result.timestamp = restored["timestamp"]?.integer
+        result.entries = restored["entries"]?.integer
+        result.messagesDecrypted = opened
+        return [
+            "server_name": restored["server_name"] ?? .null, "target": restored["source"] ?? .null,
+            "restored_until": restored["timestamp"] ?? .null,
+            "duration_seconds": .integer(Int64((taken + 999) / 1_000)),
+            "entries": restored["entries"] ?? 0, "messages_decrypted": .integer(opened),
         ]
-        let shown: [AdminValue.Member] = [
-            .init("server_name", restored["server_name"] ?? .null),
-            .init("target", restored["source"] ?? .null),
-            .init("restored_until", restored["timestamp"] ?? .null),
-            .init("duration_seconds", .integer(Int64((taken + 999) / 1_000))),
-        ]
-        let noted: [AdminValue.Member] = [
-            .init("source", restored["source"] ?? .null),
-            .init("duration_ms", .integer(Int64(taken))),
-            .init("timestamp", restored["timestamp"] ?? 0),
-        ]
-        return (shown + both, noted + both)
     }
 }
 
@@ -163,10 +154,9 @@ struct BackupReport: ParsableCommand {
 
     func run() throws {
         guard let check else {
-            let named = target.map { [AdminValue.Member("target", .string($0))] } ?? []
-            let answer = try node.call("backup.report", .object(named))
-            guard !node.json, let page = answer["report"]?.string else { return node.show(answer) }
-            return Terminal.show(String(page.dropLast()))
+            let answer = try node.call(\.backupReport, .init(target: target))
+            guard !node.json else { return node.show(answer) }
+            return Terminal.show(String(answer.report.dropLast()))
         }
         guard let signer = try recovery.readKnown().signer else {
             throw Outcome.fail(

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import KeyFiles
@@ -33,15 +34,13 @@ struct ListOptions: ParsableArguments {
         """
 
     func change(_ edit: String, _ networks: [String] = []) throws {
-        let answer = try node.call(
-            "access.change",
-            [
-                "edit": .string(edit), "networks": .array(networks.map { .string($0) }),
-                "role": role.map { .string($0) } ?? .null,
-                "listener": listener.map { .string($0) } ?? .null,
-            ]
+        let request = AccessChangeRequest(
+            edit: edit,
+            networks: networks,
+            role: role,
+            listener: listener
         )
-        node.show(answer)
+        node.show(try node.call(\.accessChange, request))
     }
 }
 
@@ -142,7 +141,7 @@ struct AccessConfirm: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("access.confirm")) }
+    func run() throws { node.show(try node.call(\.accessConfirm)) }
 }
 
 struct AccessLists: ParsableCommand {
@@ -155,5 +154,5 @@ struct AccessLists: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("access.list")) }
+    func run() throws { node.show(try node.call(\.accessList)) }
 }

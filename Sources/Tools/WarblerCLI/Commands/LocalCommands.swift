@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import Configuration
@@ -118,9 +119,8 @@ struct ConfigCheck: ParsableCommand {
     private func tryDirectory() throws -> String {
         guard let file = file ?? node.configurationFile else { return "" }
         do throws(AdminClient.Problem) {
-            _ = try OfflineNode(configurationFile: file).call(AdminRequest(command: "ldap.check")) {
-                _ in
-            }
+            let request = AdminRequest(\.ldapCheck, NoArguments())
+            _ = try OfflineNode(configurationFile: file).call(request) { _ in }
             return Self.directoryAnswers
         } catch .refused(let failure) {
             return

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
@@ -25,7 +26,7 @@ struct MediaList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call("media.list", ["name": .string(user)])
+        let answer = try node.call(\.mediaList, .init(name: user))
         node.show(node.json ? answer : answer["files"] ?? answer)
     }
 }
@@ -39,7 +40,7 @@ struct MediaQuarantine: ParsableCommand {
     @Argument(help: "The content URI of the file: mxc://SERVER/ID.") var uri: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("media.quarantine", ["uri": .string(uri)])) }
+    func run() throws { node.show(try node.call(\.mediaQuarantine, .init(uri: uri))) }
 }
 
 struct MediaRelease: ParsableCommand {
@@ -52,8 +53,7 @@ struct MediaRelease: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let arguments: AdminValue = ["uri": .string(uri), "release": .bool(true)]
-        node.show(try node.call("media.quarantine", arguments))
+        node.show(try node.call(\.mediaQuarantine, .init(uri: uri, release: true)))
     }
 }
 
@@ -79,8 +79,6 @@ struct MediaPurge: ParsableCommand {
     }
 
     func run() throws {
-        let arguments: AdminValue =
-            if let user { ["name": .string(user)] } else { ["uri": .string(uri ?? "")] }
-        node.show(try node.call("media.purge", arguments))
+        node.show(try node.call(\.mediaPurge, .init(name: user, uri: uri)))
     }
 }

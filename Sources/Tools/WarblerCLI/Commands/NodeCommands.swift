@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
@@ -33,7 +34,7 @@ struct KeysStatus: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("keys.status")) }
+    func run() throws { node.show(try node.call(\.keysStatus)) }
 }
 
 struct KeysRotate: ParsableCommand {
@@ -49,7 +50,7 @@ struct KeysRotate: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("keys.rotate")) }
+    func run() throws { node.show(try node.call(\.keysRotate)) }
 }
 
 struct KeysShredRoom: ParsableCommand {
@@ -80,7 +81,7 @@ struct KeysShredRoom: ParsableCommand {
                 throw Outcome.fail("Cancelled. The room was not erased.", Outcome.refused)
             }
         }
-        node.show(try node.call("keys.shred-room", ["room_id": .string(room)]))
+        node.show(try node.call(\.keysShredRoom, .init(roomID: room)))
     }
 }
 
@@ -117,7 +118,7 @@ struct LogDigest: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("log.digest")) }
+    func run() throws { node.show(try node.call(\.logDigest)) }
 }
 
 struct LogVerify: ParsableCommand {
@@ -144,9 +145,8 @@ struct LogVerify: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let arguments: AdminValue =
-            partition.map { ["partition": .string($0)] } ?? .object([])
-        let answer = try node.callOrRunOffline("log.verify", arguments)
+        let request = LogVerifyRequest(partition: partition.map(AdminValue.string))
+        let answer = try node.callOrRunOffline(\.logVerify, request)
         node.show(answer)
         if let damaged = answer["corrupt"]?.array, !damaged.isEmpty { throw Outcome.damaged }
     }
@@ -182,11 +182,8 @@ struct LogInspect: ParsableCommand {
 
     func run() throws {
         let answer = try node.callOrRunOffline(
-            "log.inspect",
-            [
-                "partition": .string(partition), "from": .integer(from),
-                "count": .integer(count),
-            ]
+            \.logInspect,
+            .init(partition: .string(partition), from: from, count: count)
         )
         node.show(node.json ? answer : answer["entries"] ?? answer)
     }
@@ -227,11 +224,10 @@ struct LogAcceptLoss: ParsableCommand {
 
     func run() throws {
         guard lossIDs.isEmpty else {
-            let list = AdminValue.array(lossIDs.map { .string($0) })
-            node.show(try node.callOrRunOffline("log.accept-loss", ["loss_ids": list]))
+            node.show(try node.callOrRunOffline(\.logAcceptLoss, .init(lossIDs: lossIDs)))
             return
         }
-        let answer = try node.callOrRunOffline("log.verify")
+        let answer = try node.callOrRunOffline(\.logVerify, .init())
         node.show(answer)
         let damaged = answer["corrupt"]?.array ?? []
         guard !damaged.isEmpty else {
@@ -269,7 +265,7 @@ struct RebuildCommand: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.callOrRunOffline("rebuild")
+        let answer = try node.callOrRunOffline(\.rebuild, .init())
         node.show(answer)
         guard answer["equal"]?.bool != true else { return }
         let first = answer["first_difference"]

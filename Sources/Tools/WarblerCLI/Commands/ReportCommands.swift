@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
@@ -22,7 +23,7 @@ struct ReportList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call("report.list")
+        let answer = try node.call(\.reportList)
         node.show(node.json ? answer : answer["reports"] ?? answer)
     }
 }
@@ -37,6 +38,6 @@ struct ReportClose: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call("report.close", ["id": .string(id)]))
+        node.show(try node.call(\.reportClose, .init(id: id)))
     }
 }

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
@@ -48,7 +49,7 @@ struct RoleAssign: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call("role.assign", ["name": .string(name), "role": .string(role)]))
+        node.show(try node.call(\.roleAssign, .init(name: name, role: role)))
     }
 }
 
@@ -69,7 +70,7 @@ struct RoleList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call("role.list")
+        let answer = try node.call(\.roleList)
         node.show(node.json ? answer : answer["roles"] ?? answer)
     }
 }
@@ -121,12 +122,13 @@ struct AccessExplain: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let question: AdminValue = [
-            "user": .string(user), "permission": .string(action.joined(separator: ".")),
-            "target": target.map { .string($0) } ?? .null,
-            "role": assignRole.map { .string($0) } ?? .null,
-            "from": from.map { .string($0) } ?? .null,
-        ]
-        node.show(try node.call("access.explain", question))
+        let request = AccessExplainRequest(
+            user: user,
+            permission: action.joined(separator: "."),
+            target: target,
+            role: assignRole,
+            from: from
+        )
+        node.show(try node.call(\.accessExplain, request))
     }
 }

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import Backups
@@ -56,12 +57,12 @@ struct SnapshotExport: ParsableCommand {
         {
             throw code
         } catch { throw Outcome.fail("\(error)", Outcome.refused) }
-        var arguments: [AdminValue.Member] = [
-            .init("file", .string(fullPath(file))),
-            .init("recipient", .string(hexadecimal(recipient.bytes))),
-        ]
-        if let to { arguments.append(.init("to", .string(to))) }
-        node.show(try node.call("snapshot.export", .object(arguments)))
+        let request = SnapshotRequest(
+            file: fullPath(file),
+            recipient: hexadecimal(recipient.bytes),
+            to: to
+        )
+        node.show(try node.call(\.snapshotExport, request))
     }
 }
 

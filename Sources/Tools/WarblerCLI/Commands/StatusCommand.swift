@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 import Platform
@@ -30,7 +31,7 @@ struct StatusCommand: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let status = try node.call("status")
+        let status = try node.call(\.status)
         guard !node.json else { return node.show(status) }
         node.show(StatusSummary(status: status).fields)
         if partitions, let table = status["partitions"] { Terminal.show("\n" + Report.text(table)) }

@@ -1,3 +1,4 @@
+import AdminDefinitions
 import AdminProtocol
 import ArgumentParser
 
@@ -24,15 +25,16 @@ struct PasswordOptions: ParsableArguments {
     @Flag(help: "Generate a random password and print it once, instead of prompting for one.")
     var generatePassword = false
 
-    func members(for name: String) throws -> [AdminValue.Member] {
-        if generatePassword { return [.init("generate_password", true)] }
+    /// Reads the password, or returns nil if the server generates it.
+    func read(for name: String) throws -> String? {
+        if generatePassword { return nil }
         guard let password = Terminal.readPassword(for: name), !password.isEmpty else {
             throw Outcome.fail(
                 "No password was entered. Enter a password, or use --generate-password.",
                 Outcome.usage
             )
         }
-        return [.init("password", .string(password))]
+        return password
     }
 }
 
@@ -60,13 +62,16 @@ struct UserCreate: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        var members: [AdminValue.Member] = [.init("name", .string(name))]
-        if admin { members.append(.init("admin", true)) }
-        if let displayName { members.append(.init("display_name", .string(displayName))) }
-        members += try password.members(for: name)
-        let answer = try node.call("user.create", .object(members))
+        let request = UserCreateRequest(
+            name: name,
+            admin: admin,
+            displayName: displayName,
+            password: try password.read(for: name),
+            generatePassword: password.generatePassword
+        )
+        let answer = try node.call(\.userCreate, request)
         node.show(answer)
-        guard !node.json, let link = answer["phone_link"]?.string else { return }
+        guard !node.json, let link = answer.phoneLink else { return }
         Terminal.endWithCode(of: link)
     }
 }
@@ -82,10 +87,7 @@ struct UserList: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call(
-            "user.list",
-            ["without_mfa": .bool(withoutMfa)]
-        )
+        let answer = try node.call(\.userList, .init(withoutMFA: withoutMfa))
         node.show(node.json ? answer : answer["users"] ?? answer)
     }
 }
@@ -100,7 +102,7 @@ struct UserShow: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        node.show(try node.call("user.show", ["name": .string(name)]))
+        node.show(try node.call(\.userShow, .init(name: name)))
     }
 }
 
@@ -121,9 +123,12 @@ struct UserResetPassword: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        var members: [AdminValue.Member] = [.init("name", .string(name))]
-        members += try password.members(for: name)
-        node.show(try node.call("user.reset-password", .object(members)))
+        let request = PasswordResetRequest(
+            name: name,
+            password: try password.read(for: name),
+            generatePassword: password.generatePassword
+        )
+        node.show(try node.call(\.userResetPassword, request))
     }
 }
 
@@ -160,12 +165,7 @@ struct UserDeactivate: ParsableCommand {
                 throw Outcome.fail("Cancelled. No changes were made.", Outcome.refused)
             }
         }
-        node.show(
-            try node.call(
-                "user.deactivate",
-                ["name": .string(name), "erase": .bool(erase)]
-            )
-        )
+        node.show(try node.call(\.userDeactivate, .init(name: name, erase: erase)))
     }
 }
 
@@ -192,10 +192,9 @@ struct UserInvite: ParsableCommand {
     @OptionGroup var node: NodeOptions
 
     func run() throws {
-        let answer = try node.call("user.invite", ["name": .string(name), "admin": .bool(admin)])
+        let answer = try node.call(\.userInvite, .init(name: name, admin: admin))
         node.show(answer)
-        guard !node.json, let link = answer["link"]?.string else { return }
-        Terminal.endWithCode(of: link)
+        if !node.json { Terminal.endWithCode(of: answer.link) }
     }
 }
 
@@ -217,7 +216,7 @@ struct UserRecover: ParsableCommand {
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("user.recover", ["name": .string(name)])) }
+    func run() throws { node.show(try node.call(\.userRecover, .init(name: name))) }
 }
 
 struct UserLock: ParsableCommand {
@@ -234,7 +233,7 @@ struct UserLock: ParsableCommand {
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("user.lock", ["name": .string(name)])) }
+    func run() throws { node.show(try node.call(\.userLock, .init(name: name))) }
 }
 
 struct UserUnlock: ParsableCommand {
@@ -250,7 +249,7 @@ struct UserUnlock: ParsableCommand {
     @Argument(help: "The user name (alice) or full user ID (@alice:example.org).") var name: String
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("user.unlock", ["name": .string(name)])) }
+    func run() throws { node.show(try node.call(\.userUnlock, .init(name: name))) }
 }
 
 /// Who somebody is in another system.
@@ -265,9 +264,7 @@ struct ForeignOptions: ParsableArguments {
     )
     var subject: String
 
-    var members: AdminValue {
-        ["name": .string(name), "provider": .string(provider), "subject": .string(subject)]
-    }
+    var request: UserLinkRequest { .init(name: name, provider: provider, subject: subject) }
 }
 
 struct UserLink: ParsableCommand {
@@ -280,7 +277,7 @@ struct UserLink: ParsableCommand {
     @OptionGroup var person: ForeignOptions
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("user.link", person.members)) }
+    func run() throws { node.show(try node.call(\.userLink, person.request)) }
 }
 
 struct UserUnlink: ParsableCommand {
@@ -292,5 +289,5 @@ struct UserUnlink: ParsableCommand {
     @OptionGroup var person: ForeignOptions
     @OptionGroup var node: NodeOptions
 
-    func run() throws { node.show(try node.call("user.unlink", person.members)) }
+    func run() throws { node.show(try node.call(\.userUnlink, person.request)) }
 }

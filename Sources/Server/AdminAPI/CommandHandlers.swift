@@ -1,0 +1,145 @@
+import AdminDefinitions
+import AdminProtocol
+import BackupService
+import NodeRuntime
+
+/// The table that binds each command definition to its handler.
+struct CommandHandlers: Sendable {
+    static let shared = CommandHandlers()
+
+    private(set) var byName: [String: @Sendable (CommandContext, AdminValue) throws -> AdminValue] =
+        [:]
+
+    private init() {
+        // These commands also work while the node is starting or has no quorum.
+        add(\.status) { try $0.status() }
+        add(\.clusterStatus) { try $0.clusterStatus() }
+        add(\.clusterShow) { try $0.view.show($1) }
+        add(\.clusterCanStop) { try $0.view.canStop($1) }
+        add(\.clusterAddress) { try $0.view.move($1) }
+        add(\.clusterRecover) { try $0.recovery.run($1, $0.progress) }
+
+        add(\.userCreate) { try $0.server.createUser($1) }
+        add(\.userInvite) { try $0.server.invite($1, by: $0.caller) }
+        add(\.userRecover) { try $0.server.rescue($1, by: $0.caller) }
+        add(\.userLock) { try $0.server.lock($1, true) }
+        add(\.userUnlock) { try $0.server.lock($1, false) }
+        add(\.userLink) { try $0.server.link($1, true) }
+        add(\.userUnlink) { try $0.server.link($1, false) }
+        add(\.userList) { try $0.server.listUsers($1) }
+        add(\.userShow) { try $0.server.showUser($1) }
+        add(\.userResetPassword) { try $0.server.resetPassword($1) }
+        add(\.userDeactivate) { try $0.server.deactivate($1, $0.progress) }
+        add(\.roleAssign) { try $0.server.giveRole($1, by: $0.caller) }
+        add(\.roleList) { try $0.server.listRoles() }
+        add(\.accessExplain) { try $0.server.explainAccess($1, by: $0.caller) }
+        add(\.approvalList) { try $0.server.listApprovals(by: $0.caller) }
+        add(\.approvalShow) { try $0.server.showApproval($1, by: $0.caller) }
+        add(\.approvalApprove) { try $0.server.approve($1, by: $0.caller, $0.progress) }
+        add(\.approvalCancel) { try $0.server.cancelApproval($1, by: $0.caller) }
+        add(\.ldapCheck) { try $0.server.callRoll(isConfirmed: false) }
+        add(\.ldapConfirm) { try $0.server.callRoll(isConfirmed: true) }
+        add(\.reportList) { try $0.server.listReports() }
+        add(\.reportClose) { try $0.server.closeReport($1) }
+        add(\.accessList) { try $0.server.showLists(by: $0.caller) }
+        add(\.accessChange) { try $0.server.changeList($1, by: $0.caller) }
+        add(\.accessConfirm) { try $0.server.confirmList(by: $0.caller) }
+        add(\.mediaList) { try $0.server.listMedia($1) }
+        add(\.mediaQuarantine) { try $0.server.quarantineMedia($1) }
+        add(\.mediaPurge) { try $0.server.purgeMedia($1) }
+        add(\.auditList) { try $0.server.listLines($1) }
+        add(\.auditShow) { try $0.server.showLine($1) }
+        add(\.auditExport) { try $0.server.exportLines($1) }
+        add(\.auditWitness) { try $0.server.witnessLines($1) }
+        add(\.auditStatus) { try $0.server.reading($0.server.audit.status) }
+        add(\.keysStatus) { try $0.server.keysStatus() }
+        add(\.keysRotate) { try $0.server.rotate() }
+        add(\.keysShredRoom) { try $0.server.shredRoom($1, $0.progress) }
+        add(\.logVerify) { try $0.server.logTools.verify($1, $0.progress) }
+        add(\.logDigest) { try $0.server.digestRows() }
+        add(\.logInspect) { try $0.server.logTools.inspect($1) }
+        add(\.rebuild) { try $0.server.rebuild($0.progress) }
+        add(\.backupSigner) { try $0.server.showSigner() }
+        add(\.backupStart) { try $0.server.startBackup($1) }
+        add(\.backupStatus) { try $0.server.backupStatus() }
+        add(\.backupStop) { try $0.server.stopBackup($1) }
+        add(\.backupDrill) { try $0.server.drill($1, $0.progress) }
+        add(\.backupNoteDrill) { try $0.server.noteDrill($1) }
+        add(\.backupReport) { try $0.server.drillReport($1) }
+        add(\.messagesSample) { try $0.server.sampleMessages() }
+        add(\.snapshotExport) { try $0.server.exportSnapshot($1, $0.progress) }
+        add(\.clusterAdd) { try $0.server.addNode($1) }
+        add(\.clusterDrain) { try $0.server.drainNode($1, $0.progress) }
+        add(\.clusterUndrain) { try $0.server.undrainNode($1) }
+        add(\.clusterTransferLeadership) { try $0.server.transferLeads($1, $0.progress) }
+        add(\.clusterRemove) { try $0.server.removeNode($1) }
+        add(\.clusterTokenList) { try $0.server.listJoinTokens() }
+        add(\.clusterTokenRevoke) { try $0.server.revokeJoinToken($1) }
+        add(\.logAcceptLoss) { _, _ in
+            throw AdminFailure(
+                code: "E-NODE-LOCKED",
+                message: "Cannot accept a loss while the node is running. Stop the node first."
+            )
+        }
+    }
+
+    /// Validates the arguments of an authorized request and runs its handler.
+    func run(
+        _ request: AdminRequest,
+        in context: CommandContext
+    ) -> Result<AdminValue, AdminFailure> {
+        guard let handler = byName[request.command] else {
+            return .failure(.unknownCommand(request.command))
+        }
+        return Result { try handler(context, request.arguments) }.mapError {
+            $0 as? AdminFailure ?? AdminFailure(code: "E-ADMIN-UNKNOWN", message: "\($0)")
+        }
+    }
+
+    private mutating func add<Request: SendableMetatype, Response: SendableMetatype>(
+        _ key: CommandKey<Request, Response>,
+        _ handler: @escaping @Sendable (CommandContext, Request) throws -> Response
+    ) {
+        byName[CommandCatalogue.shared[keyPath: key].rule.name] = {
+            AdminValue(encoding: try handler($0, $1.decode()))
+        }
+    }
+
+    private mutating func add<Response: SendableMetatype>(
+        _ key: CommandKey<NoArguments, Response>,
+        _ handler: @escaping @Sendable (CommandContext) throws -> Response
+    ) {
+        add(key) { context, _ in try handler(context) }
+    }
+}
+
+/// The caller of a command and the services that its handler can use.
+///
+/// Access to a service that has not started yet throws `AdminDoor.notReady`.
+struct CommandContext {
+    let door: AdminDoor
+    let ready: AdminCommands?
+    let caller: AdminCaller
+    let progress: (AdminValue) -> Void
+
+    var server: AdminCommands { get throws { try started(ready) } }
+    var view: ClusterView { get throws { try started(door.view.withLock { $0 }) } }
+    var recovery: ClusterRecovery { get throws { try started(door.recovery.withLock { $0 }) } }
+
+    private func started<Service>(_ service: Service?) throws -> Service {
+        guard let service else { throw door.notReady }
+        return service
+    }
+
+    func status() throws -> AdminValue {
+        let status = try ready?.status() ?? door.health.report
+        guard let cluster = try? door.view.withLock({ $0 })?.summary() else { return status }
+        return .object((status.object ?? []) + [.init("cluster", cluster)])
+    }
+
+    func clusterStatus() throws -> AdminValue {
+        let status = try view.status()
+        guard let members = status.object, let directory = ready?.directory else { return status }
+        return .object(directory.line + members)
+    }
+}

@@ -1,0 +1,278 @@
+package import AdminProtocol
+
+// The arguments of the admin commands. `AdminValue.decode` describes their wire form.
+
+package struct NoArguments: Codable, Sendable {
+    package init() {}
+}
+
+/// The name of a user or a node.
+package struct NameRequest: Codable, Sendable {
+    package let name: String
+    package init(name: String) { self.name = name }
+}
+
+/// The ID of an abuse report or an approval request.
+package struct IDRequest: Codable, Sendable {
+    package let id: String
+    package init(id: String) { self.id = id }
+}
+
+package struct RoomRequest: Codable, Sendable {
+    package let roomID: String
+    package init(roomID: String) { self.roomID = roomID }
+}
+
+package struct UserListRequest: Codable, Sendable {
+    package let withoutMFA: Bool
+    package init(withoutMFA: Bool = false) { self.withoutMFA = withoutMFA }
+}
+
+/// `password` is required unless `generatePassword` is true.
+package struct UserCreateRequest: Codable, Sendable {
+    package let name: String
+    package let admin: Bool
+    package let displayName: String?
+    package let password: String?
+    package let generatePassword: Bool
+    package init(
+        name: String,
+        admin: Bool = false,
+        displayName: String? = nil,
+        password: String? = nil,
+        generatePassword: Bool = false
+    ) {
+        (self.name, self.admin, self.displayName) = (name, admin, displayName)
+        (self.password, self.generatePassword) = (password, generatePassword)
+    }
+}
+
+/// `password` is required unless `generatePassword` is true.
+package struct PasswordResetRequest: Codable, Sendable {
+    package let name: String
+    package let password: String?
+    package let generatePassword: Bool
+    package init(name: String, password: String? = nil, generatePassword: Bool = false) {
+        (self.name, self.password, self.generatePassword) = (name, password, generatePassword)
+    }
+}
+
+package struct UserInviteRequest: Codable, Sendable {
+    package let name: String
+    package let admin: Bool
+    package init(name: String, admin: Bool = false) {
+        (self.name, self.admin) = (name, admin)
+    }
+}
+
+package struct UserLinkRequest: Codable, Sendable {
+    package let name: String
+    package let provider: String
+    package let subject: String
+    package init(name: String, provider: String, subject: String) {
+        (self.name, self.provider, self.subject) = (name, provider, subject)
+    }
+}
+
+package struct UserDeactivateRequest: Codable, Sendable {
+    package let name: String
+    package let erase: Bool
+    package init(name: String, erase: Bool = false) {
+        (self.name, self.erase) = (name, erase)
+    }
+}
+
+package struct RoleAssignRequest: Codable, Sendable {
+    package let name: String
+    package let role: String
+    package init(name: String, role: String) {
+        (self.name, self.role) = (name, role)
+    }
+}
+
+/// `permission` names a permission or a command, and `from` is a client IP address.
+package struct AccessExplainRequest: Codable, Sendable {
+    package let user: String
+    package let permission: String
+    package let target: String?
+    package let role: String?
+    package let from: String?
+    package init(
+        user: String,
+        permission: String,
+        target: String? = nil,
+        role: String? = nil,
+        from: String? = nil
+    ) {
+        (self.user, self.permission, self.target) = (user, permission, target)
+        (self.role, self.from) = (role, from)
+    }
+}
+
+package struct AccessChangeRequest: Codable, Sendable {
+    package let edit: String
+    package let networks: [String]
+    package let role: String?
+    package let listener: String?
+    package init(edit: String, networks: [String], role: String? = nil, listener: String? = nil) {
+        (self.edit, self.networks, self.role) = (edit, networks, role)
+        self.listener = listener
+    }
+}
+
+package struct ApproveRequest: Codable, Sendable {
+    package let id: String
+    package let target: String
+    package init(id: String, target: String) {
+        (self.id, self.target) = (id, target)
+    }
+}
+
+package struct AuditListRequest: Codable, Sendable {
+    package let user: String?
+    package let action: String?
+    package let since: String?
+    package let until: String?
+    package let before: Int64?
+    package let count: Int64?
+    package init(
+        user: String? = nil,
+        action: String? = nil,
+        since: String? = nil,
+        until: String? = nil,
+        before: Int64? = nil,
+        count: Int64? = nil
+    ) {
+        (self.user, self.action, self.since) = (user, action, since)
+        (self.until, self.before, self.count) = (until, before, count)
+    }
+}
+
+package struct AuditShowRequest: Codable, Sendable {
+    package let entry: Int64
+    package init(entry: Int64) { self.entry = entry }
+}
+
+/// A page of the audit log. With `sign`, the server first signs a new checkpoint.
+package struct AuditPageRequest: Codable, Sendable {
+    package let from: Int64?
+    package let sign: Bool
+    package let identities: Bool
+    package init(from: Int64? = nil, sign: Bool = false, identities: Bool = false) {
+        (self.from, self.sign, self.identities) = (from, sign, identities)
+    }
+}
+
+package struct MediaQuarantineRequest: Codable, Sendable {
+    package let uri: String
+    package let release: Bool
+    package init(uri: String, release: Bool = false) {
+        (self.uri, self.release) = (uri, release)
+    }
+}
+
+/// All files of the user `name`, or else the file `uri`.
+package struct MediaPurgeRequest: Codable, Sendable {
+    package let name: String?
+    package let uri: String?
+    package init(name: String? = nil, uri: String? = nil) {
+        (self.name, self.uri) = (name, uri)
+    }
+}
+
+/// `partition` is a number or a name. Without it, the server verifies all partitions.
+package struct LogVerifyRequest: Codable, Sendable {
+    package let partition: AdminValue?
+    package init(partition: AdminValue? = nil) { self.partition = partition }
+}
+
+/// `partition` is a number or a name.
+package struct LogInspectRequest: Codable, Sendable {
+    package let partition: AdminValue
+    package let from: Int64?
+    package let count: Int64?
+    package init(partition: AdminValue, from: Int64? = nil, count: Int64? = nil) {
+        (self.partition, self.from, self.count) = (partition, from, count)
+    }
+}
+
+package struct AcceptLossRequest: Codable, Sendable {
+    package let lossIDs: [String]
+    package init(lossIDs: [String]) { self.lossIDs = lossIDs }
+}
+
+/// `access` is a secret rclone configuration, and `recipient` is a public key in hexadecimal.
+package struct BackupStartRequest: Codable, Sendable {
+    package var target: String
+    package var access: String?
+    package var recipient: String?
+    package init(target: String, access: String? = nil, recipient: String? = nil) {
+        (self.target, self.access, self.recipient) = (target, access, recipient)
+    }
+}
+
+package struct BackupStopRequest: Codable, Sendable {
+    package let target: String
+    package init(target: String) { self.target = target }
+}
+
+/// The backup target of a drill or a drill report. The default is the first target.
+package struct DrillRequest: Codable, Sendable {
+    package let target: String?
+    package init(target: String? = nil) { self.target = target }
+}
+
+/// The result of a restore drill that the CLI ran. Times are in milliseconds since the Unix epoch.
+package struct DrillResultRequest: Codable, Sendable {
+    package var target: String?
+    package var beganAt: Int64?
+    package var source: String?
+    package var durationMs: Int64?
+    package var timestamp: Int64?
+    package var entries: Int64?
+    package var messagesDecrypted: Int64?
+    package var error: String?
+    package init(target: String? = nil, beganAt: Int64? = nil) {
+        (self.target, self.beganAt) = (target, beganAt)
+    }
+}
+
+package struct SnapshotRequest: Codable, Sendable {
+    package let file: String
+    package let recipient: String
+    package let to: String?
+    package init(file: String, recipient: String, to: String? = nil) {
+        (self.file, self.recipient, self.to) = (file, recipient, to)
+    }
+}
+
+package struct CanStopRequest: Codable, Sendable {
+    package let name: String?
+    package init(name: String? = nil) { self.name = name }
+}
+
+package struct NodeAddressRequest: Codable, Sendable {
+    package let addresses: [String]
+    package init(addresses: [String]) { self.addresses = addresses }
+}
+
+package struct NodeAddRequest: Codable, Sendable {
+    package let name: String
+    package let address: String?
+    package init(name: String, address: String? = nil) {
+        (self.name, self.address) = (name, address)
+    }
+}
+
+package struct NodeRemoveRequest: Codable, Sendable {
+    package let name: String
+    package let force: Bool
+    package init(name: String, force: Bool = false) {
+        (self.name, self.force) = (name, force)
+    }
+}
+
+package struct RecoverRequest: Codable, Sendable {
+    package let confirm: Bool
+    package init(confirm: Bool = false) { self.confirm = confirm }
+}

@@ -1,0 +1,58 @@
+// The results of admin commands. The CLI prints the fields in the order of their declaration.
+
+/// `password` is present only if the server generated it.
+package struct AccountResponse: Codable, Sendable {
+    package let userID: String
+    package let password: String?
+    package let phoneLink: String?
+    package init(userID: String, password: String? = nil, phoneLink: String? = nil) {
+        (self.userID, self.password, self.phoneLink) = (userID, password, phoneLink)
+    }
+}
+
+package struct InvitationResponse: Codable, Sendable {
+    package let link: String
+    package let validDays: Int64
+    package init(link: String, validDays: Int64) {
+        (self.link, self.validDays) = (link, validDays)
+    }
+}
+
+package struct LDAPResponse: Codable, Sendable {
+    package let users: Int64
+    package let missing: [String]
+    package let reappeared: [String]
+    package let state: String
+    package init(users: Int64, missing: [String], reappeared: [String], state: String) {
+        (self.users, self.missing, self.reappeared) = (users, missing, reappeared)
+        self.state = state
+    }
+}
+
+/// `signer` is the public key that verifies backups, in hexadecimal.
+package struct SignerResponse: Codable, Sendable {
+    package let serverName: String
+    package let signer: String
+    package init(serverName: String, signer: String) {
+        (self.serverName, self.signer) = (serverName, signer)
+    }
+}
+
+package struct DrillReportResponse: Codable, Sendable {
+    package let report: String
+    package init(report: String) { self.report = report }
+}
+
+package struct SampleResponse: Codable, Sendable {
+    package let messagesDecrypted: Int64
+    package init(messagesDecrypted: Int64) { self.messagesDecrypted = messagesDecrypted }
+}
+
+package struct JoinTokenResponse: Codable, Sendable {
+    package let name: String
+    package let token: String
+    package let expiresAt: Int64
+    package init(name: String, token: String, expiresAt: Int64) {
+        (self.name, self.token, self.expiresAt) = (name, token, expiresAt)
+    }
+}

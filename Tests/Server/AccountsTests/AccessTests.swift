@@ -1,0 +1,173 @@
+import Accounts
+import GatewayCore
+import GatewayTestSupport
+import MatrixModel
+import Testing
+
+@Suite("Who gets in, and how")
+struct AccessTests {
+    @Test("A locked person stays logged in, is told late, and goes on when they are let in again")
+    func locked() async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let accounts = AccountAdministration(server.accounts)
+            async let waiting = alice.ask("GET", "/sync?timeout=30000")
+            _ = try await waiting
+            _ = try await accounts.lock("alice", true)
+            let refusal = try await alice.ask("GET", "/joined_rooms").expect(401, "M_USER_LOCKED")
+            #expect(refusal["soft_logout"]?.bool == true)
+            let login = #"{"type":"m.login.password","user":"alice","password":"secret-alice"}"#
+            try await server.ask("POST", "/_matrix/client/v3/login", login)
+                .expect(401, "M_USER_LOCKED")
+            var browser = Browser(server)
+            try await browser.open([:], at: "account")
+            try await browser.send(["user": "alice", "password": "secret-alice"])
+            #expect(browser.text.contains("is locked"))
+            try await browser.open([:], at: "account")
+            _ = try await accounts.lock("alice", false)
+            try await browser.send(["user": "alice", "password": "secret-alice"])
+            browser.page.expect(303)
+            _ = try await accounts.lock("alice", true)
+            try await browser.send(["do": "leaveEverywhere"], to: "account")
+            #expect(browser.text.contains("is locked"))
+            try await alice.ask("GET", "/joined_rooms").expect(401, "M_USER_LOCKED")
+            _ = try await accounts.lock("alice", false)
+            try await alice.ask("GET", "/joined_rooms").expect(200)
+            _ = try await accounts.lock("alice", true)
+            try await alice.ask("POST", "/logout", "{}").expect(200)
+        }
+    }
+
+    @Test("An invitation makes the account that it names, once")
+    func invited() async throws {
+        try await TestServer.run { server in
+            let accounts = AccountAdministration(server.accounts)
+            let link = try await accounts.invite("carol", isAdministrator: false)
+            let text = String(link.drop { $0 != "=" }.dropFirst())
+            var browser = Browser(server)
+            try await browser.open(["token": text], at: "link")
+            browser.page.expect(200)
+            #expect(browser.text.contains("@carol:"))
+            try await browser.send(["token": text, "password": "123456"], to: "link")
+            browser.page.expect(400)
+            let password = "horse battery staple"
+            try await browser.send(["token": text, "password": password], to: "link")
+            browser.page.expect(303)
+            try await browser.open([:], at: "account")
+            #expect(browser.text.contains("My account"))
+            try await browser.open(["token": text], at: "link")
+            browser.page.expect(400)
+            try await browser.open(["token": String(text.dropLast()) + "A"], at: "link")
+            browser.page.expect(400)
+        }
+    }
+
+    @Test("Who lost everything chooses a new password by a link that works once")
+    func rescued() async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let accounts = AccountAdministration(server.accounts)
+            var links: [String] = []
+            for _ in 0..<2 {
+                let link = try #require(try await accounts.rescue("alice"))
+                links.append(String(link.drop { $0 != "=" }.dropFirst()))
+            }
+            // Whoever has stolen the password does not get in by it without a second factor.
+            let login = #"{"type":"m.login.password","user":"alice","password":"secret-alice"}"#
+            try await server.ask("POST", "/_matrix/client/v3/login", login).expect(403)
+            var browser = Browser(server)
+            try await browser.open(["token": links[0]], at: "link")
+            browser.page.expect(400)
+            try await browser.open(["token": links[1]], at: "link")
+            try await browser.send(
+                ["token": links[1], "password": "horse battery staple"],
+                to: "link"
+            )
+            browser.page.expect(303)
+            try await alice.ask("GET", "/account/whoami").expect(401)
+            for link in links {
+                try await browser.open(["token": link], at: "link")
+                browser.page.expect(400)
+            }
+        }
+    }
+
+    @Test("A client from before OAuth gets a login token, where its user lets it in")
+    func olderClient() async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let path = "/_matrix/client/v3/login/sso/redirect?redirectUrl="
+            let away = try await server.ask("GET", path + "http%3A%2F%2Flocalhost%3A9%2Fsso")
+            away.expect(303)
+            #expect(away.head.contains("warbler/sso?redirectUrl=http%3A%2F%2Flocalhost"))
+            var browser = Browser(server)
+            for bad in ["javascript:alert(1)", "http://evil.org/", "data:text/html,x", ""] {
+                try await browser.open(["redirectUrl": bad], at: "sso")
+                browser.page.expect(400)
+            }
+            try await browser.open(["redirectUrl": "http://localhost:9/sso"], at: "sso")
+            try await browser.send(["user": "alice", "password": "secret-alice"])
+            try await browser.send(["answer": "allow"])
+            let token = try #require(browser.answer("loginToken"))
+            let login = #"{"type":"m.login.token","token":"\#(token)"}"#
+            let told = try await server.ask("POST", "/_matrix/client/v3/login", login).expect(200)
+            #expect(told["user_id"]?.string == alice.id)
+            try await server.ask("POST", "/_matrix/client/v3/login", login).expect(403)
+        }
+    }
+
+    @Test("What a password does not confirm any more is confirmed on a page, by its owner")
+    func confirmed() async throws {
+        try await TestServer.run {
+            $0.secondFactorFor = .everybody
+        } _: { server in
+            let (alice, _) = (try await server.user("alice"), try await server.user("bob"))
+            let body =
+                #"{"auth":{"type":"m.login.password","user":"alice","password":"secret-alice"}}"#
+            let own = try await alice.get("/account/whoami")["device_id"]?.string
+            let device = "/devices/" + (try #require(own))
+            try await alice.ask("DELETE", device, body).expect(401, "M_UNRECOGNIZED")
+            let asked = try await alice.ask("DELETE", device, "{}").expect(401)
+            #expect(asked["flows"] == [["stages": ["m.login.sso"]]])
+            let session = try #require(asked["session"]?.string)
+            let again = #"{"auth":{"session":"\#(session)"}}"#
+            var browser = Browser(server)
+            for name in ["bob", "alice"] {
+                try await alice.ask("DELETE", device, again).expect(401)
+                try await browser.open(["session": session], at: "confirm")
+                try await browser.send(["user": name, "password": "secret-\(name)"])
+                guard name == "alice" else { continue }
+                let phone = try Phone(reading: browser)
+                try await browser.send(["code": phone.code()])
+                try await browser.send(["answer": "written"])
+                #expect(browser.text.contains("Sign out devices"))
+                try await browser.send(["answer": "allow"])
+                browser.page.expect(200)
+            }
+            try await alice.ask("DELETE", device, again).expect(200)
+        }
+    }
+
+    @Test("Who has no account makes one on the way in, where people may")
+    func registered() async throws {
+        try await TestServer.run {
+            $0.registration = .token("let me in")
+        } _: { server in
+            let app = try await OAuthApp(at: server)
+            var browser = Browser(server)
+            try await browser.open(app.request(["prompt": "create"]))
+            var answers = [
+                "answer": "register", "user": "Dora", "password": "horse battery staple",
+            ]
+            try await browser.send(answers, to: "register")
+            browser.page.expect(401)
+            answers["token"] = "let me in"
+            try await browser.send(answers, to: "register")
+            browser.page.expect(200)
+            #expect(browser.text.contains("@dora:"))
+            try await browser.send(["answer": "allow"])
+            let code = try #require(browser.answer("code"))
+            try await app.tokens(for: code).expect(200)
+        }
+    }
+}

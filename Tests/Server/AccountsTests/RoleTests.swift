@@ -1,0 +1,122 @@
+import Accounts
+import GatewayCore
+import GatewayTestSupport
+import Homeserver
+import MatrixModel
+import Testing
+
+@Suite("Roles")
+struct RoleTests {
+    @Test("The last owner is not removed, locked, closed or erased, by whatever way")
+    func lastOwner() async throws {
+        try await TestServer.run({ $0.secondFactorFor = .nobody }) { server in
+            let olga = try await server.user("olga", as: .owner)
+            _ = try await server.user("otto", as: .owner)
+            let accounts = AccountAdministration(server.accounts)
+            // Who is locked is no help.
+            _ = try await accounts.lock("otto", true)
+            await #expect(throws: MatrixError.self) {
+                try await RoleAdministration(server.accounts, by: nil).give(.auditor, to: "olga")
+            }
+            await #expect(throws: MatrixError.self) { try await accounts.lock("olga", true) }
+            await #expect(throws: MatrixError.self) {
+                try await accounts.deactivate("olga", erase: true)
+            }
+            await #expect(throws: MatrixError.self) {
+                try await accounts.lock(UserID(trusted: olga.id), byDirectory: true)
+            }
+            let close =
+                #"{"auth":{"type":"m.login.password","user":"olga","password":"secret-olga"}}"#
+            try await olga.ask("POST", "/account/deactivate", close).expect(403)
+            var browser = Browser(server)
+            try await browser.logIn("olga")
+            try await browser.send(["do": "close", "sure": olga.id], to: "account")
+            #expect(browser.text.contains("last owner"))
+            let still = try await server.gateway.holder(UserID(trusted: olga.id))
+            #expect(still.role == .owner && still.obstacle == nil)
+            _ = try await accounts.lock("otto", false)
+            try await olga.ask("POST", "/account/deactivate", close).expect(200)
+        }
+    }
+
+    @Test("Of two owners who are locked at once on two nodes, one stays")
+    func race() async throws {
+        try await TestCluster.run { cluster in
+            let accounts = cluster.servers.map { AccountAdministration($0.accounts) }
+            for name in ["olga", "otto"] {
+                _ = try await accounts[2].create(name, passwordHash: "", isAdministrator: true)
+            }
+            for _ in 0..<5 {
+                async let one = (try? await accounts[0].lock("olga", true)) != nil
+                async let two = (try? await accounts[1].lock("otto", true)) != nil
+                let locked = await (one, two)
+                #expect(!locked.0 || !locked.1)
+                for name in ["olga", "otto"] { _ = try await accounts[2].lock(name, false) }
+            }
+        }
+    }
+
+    @Test("A password alone lets in people and bots, and no other role")
+    func secondFactor() async throws {
+        try await TestServer.run { server in
+            _ = try await server.user("olga", as: .owner)
+            _ = try await server.user("sam")
+            let login = #"{"type":"m.login.password","user":"sam","password":"secret-sam"}"#
+            for role in Role.allCases {
+                _ = try await RoleAdministration(server.accounts, by: nil).give(role, to: "sam")
+                try await server.ask("POST", "/_matrix/client/v3/login", login)
+                    .expect([.person, .bot].contains(role) ? 200 : 403)
+            }
+        }
+    }
+
+    @Test("In a chat app, an owner deletes nobody else's alias")
+    func chatSession() async throws {
+        try await TestServer.run({ $0.secondFactorFor = .nobody }) { server in
+            _ = try await AccountAdministration(server.accounts).create(
+                "olga",
+                password: "secret-olga",
+                isAdministrator: true
+            )
+            let login = #"{"type":"m.login.password","user":"olga","password":"secret-olga"}"#
+            let token = try await server.ask("POST", "/_matrix/client/v3/login", login).expect(200)[
+                "access_token"
+            ]?.string
+            let alice = try await server.user("alice")
+            let (room, path) = (try await alice.createRoom(), "/directory/room/%23a:test.example")
+            try await alice.ask("PUT", path, #"{"room_id":"\#(room)"}"#).expect(200)
+            try await server.ask("DELETE", "/_matrix/client/v3" + path, token: token).expect(403)
+        }
+    }
+
+    @Test("A link works no longer than who made it could make it again")
+    func links() async throws {
+        try await TestServer.run { server in
+            _ = try await server.user("olga", as: .owner)
+            let otto = try await server.user("otto", as: .owner)
+            let sam = try await server.user("sam", as: .support)
+            _ = try await server.user("alice")
+            let accounts = AccountAdministration(server.accounts)
+            let invitation = try await accounts.invite(
+                "spare",
+                isAdministrator: true,
+                by: UserID(trusted: otto.id)
+            )
+            let rescue = try #require(
+                try await accounts.rescue("alice", by: UserID(trusted: sam.id))
+            )
+            var browser = Browser(server)
+            for (link, name) in [(invitation, "otto"), (rescue, "alice")] {
+                let fields = ["token": String(link.drop { $0 != "=" }.dropFirst())]
+                try await browser.open(fields, at: "link")
+                browser.page.expect(200)
+                _ = try await RoleAdministration(server.accounts, by: nil).give(
+                    .administrator,
+                    to: name
+                )
+                try await browser.open(fields, at: "link")
+                browser.page.expect(400)
+            }
+        }
+    }
+}

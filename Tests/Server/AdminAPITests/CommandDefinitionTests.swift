@@ -1,0 +1,59 @@
+import AdminDefinitions
+import AdminProtocol
+import AuditLog
+import Homeserver
+import NodeRuntime
+import Testing
+
+@testable import AdminAPI
+
+@Suite("Admin command definitions")
+struct CommandDefinitionTests {
+    private func rule(_ command: String, _ arguments: AdminValue = [:]) throws -> CommandRule {
+        try .matching(AdminRequest(command: command, arguments: arguments))
+    }
+
+    @Test("Every defined command has a handler")
+    func handlers() {
+        #expect(CommandRule.all.count > 60)
+        #expect(Set(CommandHandlers.shared.byName.keys) == Set(CommandRule.all.keys))
+    }
+
+    @Test("An undefined command is rejected")
+    func unknownCommand() {
+        #expect(throws: AdminFailure.unknownCommand("user.fly")) { try rule("user.fly") }
+    }
+
+    @Test("Every command requires an administrative permission")
+    func permissions() {
+        for rule in CommandRule.all.values {
+            if case .roles = rule.action.grant { continue }
+            Issue.record("\(rule.name) is available without a role")
+        }
+    }
+
+    @Test("A flag selects the stricter permission or audit rule")
+    func variants() throws {
+        #expect(try rule("user.deactivate", ["erase": false]).action == .manageUsers)
+        #expect(try rule("user.deactivate", ["erase": true]).action == .eraseUsers)
+        #expect(try rule("cluster.recover").audit == .unaudited)
+        #expect(try rule("cluster.recover", ["confirm": true]).audit == .repair)
+    }
+
+    @Test("A command that changes an account is audited")
+    func accountChanges() {
+        for rule in CommandRule.all.values where rule.action.changesAccount || rule.opens != nil {
+            #expect(rule.audit == .write, "\(rule.name)")
+        }
+    }
+
+    @Test("An audit entry contains the listed arguments and no secret")
+    func auditedArguments() {
+        let request = UserCreateRequest(name: "alice", admin: true, password: "secret")
+        let act = AuditAct(AdminRequest(\.userCreate, request), on: "example.org", role: "owner")
+        #expect(act.details == [AuditDetail("arg_admin", "true")])
+        #expect(act.personal.isEmpty)
+        let audited = Set(CommandRule.all.values.flatMap(\.auditedArguments))
+        #expect(audited.isDisjoint(with: ["password", "access"]))
+    }
+}

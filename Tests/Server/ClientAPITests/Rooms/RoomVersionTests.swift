@@ -1,0 +1,154 @@
+import GatewayTestSupport
+import MatrixModel
+import Testing
+
+@Suite("Rooms of every version")
+struct RoomVersionTests {
+    @Test(
+        "A room is made, joined, written to, redacted and read",
+        arguments: RoomVersion.allCases
+    )
+    func conversation(version: RoomVersion) async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let bob = try await server.user("bob")
+            let room = try await alice.createRoom(
+                #"{"room_version":"\#(version)","preset":"public_chat"}"#
+            )
+            try await bob.post("/join/\(room)")
+            let create = try await bob.get("/rooms/\(room)/state/m.room.create")
+            #expect(create["room_version"]?.string == version.identifier)
+            #expect(create["creator"]?.string == (version.createNamesCreator ? alice.id : nil))
+
+            // In version 3, every second event has an ID that must be escaped in a path.
+            var said = ""
+            for count in 1...64 {
+                said = try await alice.say("tea", in: room, transaction: "t\(count)")
+                if version.eventIDsAreURLSafe || said.contains("/") { break }
+            }
+            #expect(said.contains("/") == !version.eventIDsAreURLSafe)
+            let path = said.split(separator: "/", omittingEmptySubsequences: false)
+                .joined(separator: "%2F")
+            #expect(try await bob.get("/rooms/\(room)/event/\(path)")["content"]?["body"] == "tea")
+            let answer = try await alice.put("/rooms/\(room)/redact/\(path)/r1", #"{"reason":"x"}"#)
+            #expect(try await bob.get("/rooms/\(room)/event/\(path)")["content"] == [:])
+
+            // Clients of any age find the target where they look.
+            let page = try await bob.get("/rooms/\(room)/messages?dir=b&limit=1")
+            let redaction = try #require(page["chunk"]?.elements?.first)
+            #expect(redaction["event_id"] == answer["event_id"])
+            #expect(redaction["redacts"]?.string == said)
+            #expect(redaction["content"]?["redacts"]?.string == said)
+        }
+    }
+
+    @Test("Knocking came with version 7", arguments: [(RoomVersion.v6, 403), (.v7, 200)])
+    func knocking(version: RoomVersion, status: Int) async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let bob = try await server.user("bob")
+            let room = try await alice.createRoom(#"{"room_version":"\#(version)"}"#)
+            try await alice.put("/rooms/\(room)/state/m.room.join_rules", #"{"join_rule":"knock"}"#)
+            try await bob.ask("POST", "/knock/\(room)").expect(status)
+        }
+    }
+
+    @Test("Any number may stand in an event until version 6", arguments: [RoomVersion.v5, .v6])
+    func numbers(version: RoomVersion) async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let pin = #"{"place":[52.5,1e300]}"#
+            func create(_ more: String) async throws -> TestResponse {
+                try await alice.ask(
+                    "POST",
+                    "/createRoom",
+                    #"{"room_version":"\#(version)"\#(more)}"#
+                )
+            }
+            let room = try #require(try await create("").expect(200)["room_id"]?.string)
+            let answers = [
+                try await alice.ask("PUT", "/rooms/\(room)/send/x.pin/1", pin),
+                try await alice.ask("PUT", "/rooms/\(room)/state/x.pin", pin),
+                try await create(#","initial_state":[{"type":"x.pin","content":\#(pin)}]"#),
+            ]
+            for answer in answers {
+                guard version.enforcesCanonicalJSON else {
+                    answer.expect(200)
+                    continue
+                }
+                answer.expect(400, "M_BAD_JSON")
+            }
+            guard !version.enforcesCanonicalJSON else { return }
+            let page = try await alice.get("/rooms/\(room)/messages?dir=b&limit=2")
+            for event in page["chunk"]?.elements ?? [] {
+                #expect(event["content"]?["place"] == [.double(52.5), .double(1e300)])
+            }
+            // What is no JSON stays none.
+            try await alice.ask("PUT", "/rooms/\(room)/send/x.pin/2", "[1.5]")
+                .expect(400, "M_BAD_JSON")
+        }
+    }
+
+    @Test(
+        "What the rules of old versions would let in is refused to clients",
+        arguments: [RoomVersion.v3, .v9, .v11]
+    )
+    func precautions(version: RoomVersion) async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let bob = try await server.user("bob")
+            let room = try await alice.createRoom(#"{"room_version":"\#(version)"}"#)
+            try await alice.ask(
+                "PUT",
+                "/rooms/\(room)/state/m.room.power_levels",
+                #"{"ban":"50","users":{"\#(alice.id)":100}}"#
+            ).expect(400, "M_BAD_JSON")
+            try await bob.ask(
+                "PUT",
+                "/rooms/\(room)/state/m.room.aliases/test.example",
+                #"{"aliases":[]}"#
+            ).expect(403, "M_FORBIDDEN")
+        }
+    }
+
+    @Test(
+        "What kind of room it is outlives redactions, and whoever made it",
+        arguments: [RoomVersion.v10, .v11]
+    )
+    func createEventStays(version: RoomVersion) async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let bob = try await server.user("bob")
+            let room = try await alice.createRoom(
+                #"{"room_version":"\#(version)","preset":"public_chat"}"#
+            )
+            try await bob.post("/join/\(room)")
+            let state = try await alice.get("/rooms/\(room)/state").elements ?? []
+            let create = try #require(state.first { $0["type"] == "m.room.create" })
+            let id = try #require(create["event_id"]?.string)
+            // Up to version 10 a redaction would leave the creator only.
+            try await alice.ask("PUT", "/rooms/\(room)/redact/\(id)/r1", "{}")
+                .expect(version.redactionSparesCreate ? 200 : 403)
+            try await alice.post(
+                "/account/deactivate",
+                #"""
+                {"erase":true,"auth":{"type":"m.login.password","password":"secret-alice",
+                "identifier":{"type":"m.id.user","user":"\#(alice.id)"}}}
+                """#
+            )
+            let left = try await bob.get("/rooms/\(room)/state/m.room.create")
+            #expect(left["room_version"]?.string == version.identifier)
+            try await bob.say("still here", in: room)
+        }
+    }
+
+    @Test("Clients are told of all versions, and which one is the default")
+    func capabilities() async throws {
+        try await TestServer.run { server in
+            let alice = try await server.user("alice")
+            let told = try await alice.get("/capabilities")["capabilities"]?["m.room_versions"]
+            #expect(told?["default"] == "11")
+            #expect(told?["available"]?.members?.map(\.key) == (3...12).map(String.init))
+        }
+    }
+}

@@ -1,0 +1,68 @@
+import Encryption
+import GatewayTestSupport
+import Identity
+import Testing
+
+@Suite("Passwords")
+struct PasswordTests {
+    @Test(
+        "The commonest passwords are known, in whatever letters",
+        arguments: [
+            ("password", true), ("Password1", true), ("12345678", true), ("iloveyou", true),
+            ("BASEBALL", true), ("", false), ("secret-alice", false), ("long-enough", false),
+            ("correct horse battery", false),
+        ]
+    )
+    func common(password: String, isCommon: Bool) {
+        #expect(CommonPasswords.contains(password) == isCommon)
+        #expect(CommonPasswords.count == 10_000)
+    }
+
+    @Test("A password is right for its own account only, and a full queue says so")
+    func passwords() async throws {
+        let hasher = PasswordHasher(
+            threads: 1,
+            waitingMax: 1,
+            cost: PasswordCost(passes: 1, memoryKiB: 64, lanes: 1),
+            pepper: SecretKey([UInt8](repeating: 3, count: 32)),
+            random: { randomBytes($0) }
+        )
+        let stored = try await hasher.hash("correct horse", from: "a")
+        #expect(
+            try await hasher.check("correct horse", against: stored, from: "a")
+                == .right(isStale: false)
+        )
+        #expect(try await hasher.check("wrong horse", against: stored, from: "a") == .wrong)
+        #expect(try await hasher.check("correct horse", against: nil, from: "a") == .wrong)
+        #expect(try await hasher.check("correct horse", against: "$test$", from: "a") == .wrong)
+        hasher.stop()
+        await #expect(throws: PasswordHasher.Overloaded.self) {
+            _ = try await hasher.hash("too late", from: "a")
+        }
+    }
+
+    @Test("One site may fill a quarter of the queue, and everybody together all of it")
+    func shares() {
+        var room = WaitingRoom(places: 8)
+        func enter(_ sites: [String]) -> [Bool] { sites.map { room.enter($0) } }
+        #expect(enter(["a", "a", "a"]) == [true, true, false])
+        #expect(
+            enter(["b", "b", "c", "c", "d", "d", "e"]) == [
+                true, true, true, true, true, true, false,
+            ]
+        )
+        room.leave("a")
+        #expect(enter(["e", "f"]) == [true, false])
+        room.leave("b")
+        room.close()
+        #expect(enter(["b"]) == [false])
+    }
+
+    @Test(
+        "Hashing leaves the machine a processor, if it has two",
+        arguments: [(2, 1, 1), (2, 2, 1), (2, 4, 2), (8, 4, 3), (1, 64, 1)]
+    )
+    func processors(wanted: Int, processors: Int, threads: Int) {
+        #expect(PasswordHasher.threads(wanted: wanted, processors: processors) == threads)
+    }
+}

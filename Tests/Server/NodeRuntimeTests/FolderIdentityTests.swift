@@ -1,0 +1,72 @@
+import NodeRuntime
+import Testing
+
+@Suite("The identity file of a data directory")
+struct FolderIdentityTests {
+    private let identity = FolderIdentity(serverName: "a.example", partitions: 8, mode: "encrypted")
+
+    @Test("The first start writes the identity file, and a later start accepts it")
+    func firstStart() throws {
+        try withTemporaryDirectory { directory in
+            var initialized: [String] = []
+            for _ in 0..<2 { try identity.check(in: directory) { initialized.append($0) } }
+            #expect(initialized == [directory])
+            let text = try contents(ofFile: directory + "/identity")
+            #expect(text == "warbler 4\nserver a.example\npartitions 8\nmode encrypted\n")
+            let stored = try FolderIdentity.read(in: directory)
+            #expect(stored.serverName == "a.example")
+            #expect(stored.partitions == 8)
+            #expect(stored.mode == "encrypted")
+        }
+    }
+
+    @Test("A changed server name, partition count or mode is refused with its own error code")
+    func changedSettings() throws {
+        try withTemporaryDirectory { directory in
+            try identity.write(in: directory)
+            for (name, partitions, mode, code) in [
+                ("b.example", 8, "encrypted", "E-NODE-NAME"),
+                ("a.example", 4, "encrypted", "E-NODE-PARTITIONS"),
+                ("a.example", 8, "bench", "E-NODE-BENCH"),
+            ] {
+                let changed = FolderIdentity(serverName: name, partitions: partitions, mode: mode)
+                expectStartFailure(code) { try changed.check(in: directory) { _ in } }
+            }
+            try identity.check(in: directory) { _ in }
+        }
+    }
+
+    @Test("A directory with a log but no identity file is refused and not changed")
+    func missingFile() throws {
+        try withTemporaryDirectory { directory in
+            try NodeFiles.makeFolder(directory + "/log")
+            try TextFile.write("", to: directory + "/log/CURRENT")
+            expectStartFailure("E-NODE-NAME") { try identity.check(in: directory) { _ in } }
+            let names = try entries(ofDirectory: directory)
+            #expect(names == ["log"])
+        }
+    }
+
+    @Test(
+        "A directory of another format version is refused before any file is created",
+        arguments: ["warbler 3", "warbler 40"]
+    )
+    func otherVersion(title: String) throws {
+        try withTemporaryDirectory { directory in
+            try TextFile.write(title + "\nserver a.example\n", to: directory + "/identity")
+            expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimFolder(directory) }
+            let names = try entries(ofDirectory: directory)
+            #expect(names == ["identity"])
+        }
+    }
+
+    @Test("An interrupted recovery of another format version is refused")
+    func otherVersionInRecovery() throws {
+        try withTemporaryDirectory { directory in
+            let recovered = RecoveredFolder.path(in: directory)
+            try NodeFiles.makeFolder(recovered)
+            try TextFile.write("warbler 3\n", to: recovered + "/identity")
+            expectStartFailure("E-NODE-VERSION") { try NodeFiles.claimFolder(directory) }
+        }
+    }
+}

@@ -1,0 +1,16 @@
+import NodeRuntime
+import Testing
+
+@Suite("The restore marker")
+struct RestoreMarkerTests {
+    @Test("A data directory is refused while it contains the marker")
+    func interruptedRestore() throws {
+        try withTemporaryDirectory { directory in
+            try RestoreMarker.checkIsAbsent(in: directory)
+            try TextFile.write("", to: RestoreMarker.path(in: directory))
+            expectStartFailure("E-RESTORE-INTERRUPTED") {
+                try RestoreMarker.checkIsAbsent(in: directory)
+            }
+        }
+    }
+}

@@ -1,0 +1,192 @@
+import GatewayCore
+import GatewayTestSupport
+import MatrixModel
+import Testing
+
+@Suite("The login page")
+struct LoginPageTests {
+    @Test(
+        "It needs nothing from elsewhere, stands in no frame, and sends a form to two places only"
+    )
+    func locked() async throws {
+        try await TestServer.run { server in
+            var browser = Browser(server)
+            try await browser.open(try await OAuthApp(at: server).request())
+            let policy = try #require(browser.header("Content-Security-Policy"))
+            for part in [
+                "default-src 'none'", "frame-ancestors 'none'", "base-uri 'none'",
+                "form-action 'self' com.example.pigeon:;",
+            ] {
+                #expect(policy.contains(part))
+            }
+            #expect(browser.header("X-Frame-Options") == "DENY")
+            #expect(browser.header("Cache-Control") == "no-store")
+            #expect(!browser.text.contains("<script"))
+            #expect(!browser.text.contains("http"))
+            let cookie = try #require(browser.header("Set-Cookie"))
+            #expect(cookie.contains("HttpOnly; SameSite=Lax"))
+        }
+        try await TestServer.run {
+            $0.publicBaseURL = "https://chat.example.org"
+        } _: { server in
+            var browser = Browser(server)
+            try await browser.open(try await OAuthApp(at: server).request())
+            #expect(browser.cookie.hasPrefix("__Host-"))
+            #expect(browser.header("Set-Cookie")?.hasSuffix("; Secure") == true)
+        }
+    }
+
+    @Test("Nobody is sent anywhere by a link alone, whatever is wrong with it")
+    func links() async throws {
+        try await TestServer.run { server in
+            let app = try await OAuthApp(at: server)
+            for changes in [
+                ["client_id": "Element"], ["client_id": ""], ["redirect_uri": "https://evil.org/"],
+                ["redirect_uri": ""], ["scope": "openid"], ["response_type": "token"],
+                ["code_challenge": ""], ["code_challenge_method": "plain"], ["prompt": "none"],
+            ] {
+                var browser = Browser(server)
+                try await browser.open(app.request(changes))
+                browser.page.expect(changes["prompt"] == nil ? 400 : 200)
+                #expect(browser.header("Location") == nil)
+                #expect(!browser.text.contains("evil.org"))
+            }
+        }
+    }
+
+    @Test("Who says no is sent back with that, before and after the password")
+    func refused() async throws {
+        try await TestServer.run { server in
+            _ = try await server.user("alice")
+            let app = try await OAuthApp(at: server)
+            for hasPassword in [false, true] {
+                var browser = Browser(server)
+                try await browser.open(app.request())
+                if hasPassword {
+                    try await browser.send(["user": "alice", "password": "secret-alice"])
+                }
+                try await browser.send(["answer": "refuse"])
+                browser.page.expect(303)
+                #expect(browser.answer("error") == "access_denied")
+                #expect(browser.answer("state") == "s")
+                #expect(browser.answer("code") == nil)
+            }
+        }
+    }
+
+    @Test("A form counts only from the browser and the page that it was shown in")
+    func forged() async throws {
+        try await TestServer.run { server in
+            _ = try await server.user("alice")
+            let app = try await OAuthApp(at: server)
+            var victim = Browser(server)
+            try await victim.open(app.request())
+            var attacker = Browser(server)
+            try await attacker.open(app.request())
+            try await attacker.send(["user": "alice", "password": "secret-alice"])
+
+            // The attacker's half-finished login, in the victim's browser.
+            var forged = victim
+            try await forged.send(["login": attacker.hidden, "answer": "allow"])
+            forged.page.expect(400)
+            // Without cookies.
+            var naked = attacker
+            naked.cookie = ""
+            try await naked.send(["answer": "allow"])
+            naked.page.expect(400)
+            for origin in ["https://evil.org", "http://localhost:9", "null"] {
+                var other = attacker
+                other.fields = ["Origin: \(origin)"]
+                try await other.send(["answer": "allow"])
+                other.page.expect(400)
+                #expect(other.header("Location") == nil)
+            }
+            // Two tabs of one browser have one cookie, and both go on.
+            var tab = attacker
+            try await tab.open(app.request(["state": "other"]))
+            #expect(tab.cookie == attacker.cookie)
+            attacker.fields = ["Origin: http://localhost:8008"]
+            try await attacker.send(["answer": "allow"])
+            attacker.page.expect(303)
+            // Nobody gets past the password by saying so.
+            try await tab.send(["answer": "allow"])
+            tab.page.expect(403)
+        }
+    }
+
+    @Test("A wrong password is said in words, and the name stays where it was typed")
+    func wrong() async throws {
+        try await TestServer.run { server in
+            _ = try await server.user("alice")
+            let app = try await OAuthApp(at: server)
+            for name in ["alice", "nobody", #""><script>x</script>"#] {
+                var browser = Browser(server)
+                try await browser.open(app.request())
+                try await browser.send(["user": name, "password": "wrong"])
+                browser.page.expect(403)
+                #expect(
+                    browser.text.contains(#"<p id="problem" role="alert">Incorrect username or"#)
+                )
+                #expect(!browser.text.contains("<script"))
+                try await browser.send(["user": "alice", "password": "secret-alice"])
+                browser.page.expect(200)
+            }
+        }
+    }
+
+    @Test("Guesses are counted together with those at POST /login")
+    func guesses() async throws {
+        let slow = GatewaySettings.Rate(perSecond: 0.01, burst: 3)
+        try await TestServer.run {
+            $0.rates[.failedLogin] = slow
+        } _: { server in
+            _ = try await server.user("alice")
+            let app = try await OAuthApp(at: server)
+            var browser = Browser(server)
+            try await browser.open(app.request())
+            let guess = #"{"type":"m.login.password","user":"alice","password":"wrong"}"#
+            for _ in 0..<2 {
+                try await server.ask("POST", "/_matrix/client/v3/login", guess).expect(403)
+            }
+            try await browser.send(["user": "alice", "password": "wrong"])
+            browser.page.expect(403)
+            try await browser.send(["user": "alice", "password": "secret-alice"])
+            browser.page.expect(429)
+            #expect(browser.text.contains("Try again in "))
+            #expect(browser.header("Retry-After") != nil)
+            try await server.ask("POST", "/_matrix/client/v3/login", guess).expect(429)
+        }
+    }
+
+    @Test(
+        "It speaks the browser's language, or the one that the client wishes",
+        arguments: [
+            ("de-AT,en;q=0.5", "", "de", "Passwort"), ("fr, zh-CN", "", "zh", "密码"),
+            ("fr", "", "en", "Password"), ("en", "pt zh-TW", "zh", "密码"),
+        ]
+    )
+    func language(accepted: String, wished: String, code: String, word: String) async throws {
+        try await TestServer.run { server in
+            var browser = Browser(server)
+            browser.fields = ["Accept-Language: \(accepted)"]
+            let app = try await OAuthApp(at: server)
+            try await browser.open(app.request(["ui_locales": wished]))
+            #expect(browser.text.contains(#"<html lang="\#(code)">"#))
+            #expect(browser.text.contains(word))
+            // The next page does not change it.
+            try await browser.send(["user": "nobody", "password": "x"])
+            #expect(browser.text.contains(#"<html lang="\#(code)">"#))
+        }
+    }
+
+    @Test("What an app calls itself is text, and no part of the page")
+    func names() async throws {
+        try await TestServer.run { server in
+            // Nor can it end the sentence it stands in, or turn it round.
+            let app = try await OAuthApp(at: server, named: "<b>Element</b> & \"Co”\u{202E}")
+            var browser = Browser(server)
+            try await browser.open(app.request())
+            #expect(browser.text.contains("&lt;b&gt;Element&lt;/b&gt; &amp; Co"))
+        }
+    }
+}

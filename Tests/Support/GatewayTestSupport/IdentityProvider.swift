@@ -1,0 +1,168 @@
+import HTTPService
+import Logging
+package import MatrixModel
+import Primitives
+package import Providers
+import Synchronization
+import Testing
+
+/// Another system that people log in at, on this machine. It knows whoever a test says.
+package final class IdentityProvider: Sendable {
+    private struct State: Sendable {
+        /// What each code is worth: once.
+        var codes: [String: JSONValue] = [:]
+        var isDown = false
+    }
+
+    private let state = Mutex(State())
+    private static let key = SigningKey(
+        version: "1",
+        seed: [UInt8](repeating: 5, count: 32)
+    )!
+    private let server: HTTPServer
+    package let id: String
+    package let issuer: String
+
+    /// As the server's settings name it.
+    package func settings(_ adjust: (inout OpenIDProvider) -> Void = { _ in }) -> OpenIDProvider {
+        var provider = OpenIDProvider(
+            id: id,
+            title: "The \(id)",
+            issuer: issuer,
+            clientID: "warbler",
+            clientSecret: "s3"
+        )
+        provider.isInside = true
+        adjust(&provider)
+        return provider
+    }
+
+    package static func with(
+        _ id: String = "company",
+        _ body: (IdentityProvider) async throws -> Void
+    ) async throws {
+        let provider = try await IdentityProvider(id)
+        let outcome: Result<Void, any Error>
+        do { outcome = .success(try await body(provider)) } catch { outcome = .failure(error) }
+        await provider.server.stop(withinMilliseconds: 100)
+        try outcome.get()
+    }
+
+    private final class Box: Sendable {
+        let provider = Mutex<IdentityProvider?>(nil)
+    }
+
+    private init(_ id: String) async throws {
+        self.id = id
+        var logger = Logger(label: "provider")
+        logger.logLevel = .error
+        let box = Box()
+        var router = Router<HTTPRoute>()
+        for method in [HTTPMethod.get, .post] {
+            router.add(
+                method,
+                "/{path...}",
+                HTTPRoute { request, responder in
+                    let answer = box.provider.withLock { $0 }?.answer(request)
+                    responder.respond(answer ?? HTTPResponse(status: 500, json: []))
+                }
+            )
+        }
+        let server = try HTTPServer(
+            listeners: [HTTPListener(host: "127.0.0.1", port: 0)],
+            router: router,
+            logger: logger
+        )
+        self.server = server
+        issuer = "http://127.0.0.1:\(try await server.start()[0].port)"
+        box.provider.withLock { $0 = self }
+    }
+
+    package func setDown(_ isDown: Bool) { state.withLock { $0.isDown = isDown } }
+
+    private func answer(_ request: HTTPRequest) -> HTTPResponse {
+        let isDown = state.withLock { $0.isDown }
+        let body: JSONValue? =
+            switch request.parameters["path"] ?? "" {
+            case _ where isDown: nil
+            case ".well-known/openid-configuration":
+                [
+                    "issuer": .string(issuer), "authorization_endpoint": .string(issuer + "/login"),
+                    "token_endpoint": .string(issuer + "/token"),
+                    "jwks_uri": .string(issuer + "/keys"),
+                ]
+            case "keys":
+                [
+                    "keys": [
+                        [
+                            "kty": "OKP", "crv": "Ed25519", "kid": "k",
+                            "x": .string(Base64.encode(Self.key.publicKey, urlSafe: true)),
+                        ]
+                    ]
+                ]
+            case "token":
+                state.withLock { state -> JSONValue? in
+                    let code = (try? request.formItems)?.first { $0.name == "code" }?.value ?? ""
+                    return state.codes.removeValue(forKey: code)
+                        .map { ["id_token": .string(Self.sign($0))] }
+                }
+            default: nil
+            }
+        return body.map { HTTPResponse(json: $0.serialized()) }
+            ?? HTTPResponse(status: 400, json: Array(#"{"error":"invalid_grant"}"#.utf8))
+    }
+
+    package static func sign(_ claims: JSONValue) -> String {
+        let header: JSONValue = ["alg": "EdDSA", "kid": "k"]
+        let text = [header, claims].map { Base64.encode($0.serialized(), urlSafe: true) }
+            .joined(separator: ".")
+        return text + "." + Base64.encode(try! key.sign(Array(text.utf8)), urlSafe: true)
+    }
+
+    package func claims(of subject: String, now: Int64) -> JSONValue {
+        Self.claims(of: subject, by: issuer, now: now)
+    }
+
+    /// What a provider claims in each of its tokens.
+    package static func claims(of subject: String, by issuer: String, now: Int64) -> JSONValue {
+        [
+            "iss": .string(issuer), "aud": "warbler", "sub": .string(subject),
+            "iat": .integer(now), "exp": .integer(now + 300),
+        ]
+    }
+
+    /// Its word that somebody has logged out there.
+    package static func logoutToken(
+        of subject: String,
+        by issuer: String,
+        named id: String,
+        now: Int64
+    ) -> String {
+        var claims = claims(of: subject, by: issuer, now: now)
+        claims["jti"] = .string(id)
+        let event = "http://schemas.openid.net/event/backchannel-logout"
+        claims["events"] = .object([.init(event, [:])])
+        return sign(claims)
+    }
+
+    /// Logs somebody in whose browser was sent here, and returns what it goes back with.
+    package func logIn(
+        _ subject: String,
+        named name: String,
+        _ browser: Browser,
+        now: Int64,
+        _ more: [(String, JSONValue)] = []
+    ) throws -> [String: String] {
+        #expect(browser.header("Location")?.hasPrefix(issuer + "/login?") == true)
+        var claims = claims(of: subject, now: now)
+        claims["preferred_username"] = .string(name)
+        claims["nonce"] = .string(try #require(browser.answer("nonce")))
+        claims["auth_time"] = .integer(now)
+        for (name, value) in more { claims[name] = value }
+        return state.withLock { state in
+            let code = "c\(subject)\(state.codes.count)\(claims["nonce"]?.string ?? "")"
+            state.codes[code] = claims
+            return ["code": code, "state": browser.answer("state") ?? ""]
+        }
+    }
+}

@@ -1,0 +1,351 @@
+package import Accounts
+import Blobs
+package import ChangeFeeds
+package import ClientAPI
+package import Encryption
+import Foundation
+package import GatewayCore
+package import HTTPService
+package import Homeserver
+package import KeyValue
+import Keyspace
+import Logging
+package import MatrixModel
+import Media
+import MessageLog
+package import MultiRaft
+import Partitions
+import Platform
+import Primitives
+import Projections
+package import Reading
+import Synchronization
+package import Testing
+import WebUI
+
+/// A whole server in this process: a node on in-memory stores, its gateway, and HTTP on loopback.
+package final class TestServer: Sendable {
+    package static let name = "test.example"
+
+    /// The routes of the Client-Server API and the web interface.
+    package static let routes = ClientServices.endpoints.routes + WebRoutes.endpoints.routes
+
+    package let gateway: Gateway
+    package let accounts: AccountService
+    package let services: ClientServices
+    package let port: Int
+    /// Failures the server called its own.
+    package let troubles: Troubles
+    private let http: HTTPServer
+    package let node: Node<MemoryKeyValueStore>
+    package let feed: ChangeFeed
+    package let state = MemoryKeyValueStore(families: [.state], durability: .noWAL())
+    private let client = WorkerPool(threads: 4)
+    private let files = NSTemporaryDirectory() + "/media-\(UUID().uuidString)"
+
+    /// Uploaded files on its disk.
+    package var storedFiles: [Digest] {
+        (0...UInt8.max).flatMap { BlobFolder(of: files).names(beginningWith: $0) }
+    }
+
+    package final class Troubles: Sendable {
+        private let list = Mutex<[String]>([])
+        package func add(_ text: String) { list.withLock { $0.append(text) } }
+        package var all: [String] { list.withLock { $0 } }
+        /// What a test expected.
+        package func take() -> [String] {
+            list.withLock { list in
+                defer { list = [] }
+                return list
+            }
+        }
+    }
+
+    /// Runs `body` with a fresh server and stops it after.
+    package static func run(
+        _ adjust: (inout GatewaySettings) -> Void = { _ in },
+        accounts: AccountLimits = AccountLimits(),
+        reading adjustReading: (inout ReadSettings) -> Void = { _ in },
+        hasPresence: Bool = false,
+        _ body: (TestServer) async throws -> Void
+    ) async throws {
+        var settings = GatewaySettings(serverName: name, rates: .lifted)
+        settings.registration = .open
+        settings.passwordCost = PasswordCost(passes: 1, memoryKiB: 64, lanes: 1)
+        settings.publicBaseURL = "http://localhost:8008"
+        // Most people here log in twice, and none of them wants one more room for it.
+        settings.tellsPeople = false
+        adjust(&settings)
+        var readSettings = ReadSettings(serverName: name, incarnation: 1)
+        adjustReading(&readSettings)
+        let server = try await TestServer(
+            settings,
+            readSettings,
+            accounts,
+            hasPresence: hasPresence
+        )
+        do {
+            try await body(server)
+        } catch {
+            await server.stop()
+            throw error
+        }
+        #expect(server.troubles.all.isEmpty)
+        await server.stop()
+    }
+
+    /// - Parameter place: Its own in a cluster; nil for a server by itself.
+    package init(
+        _ settings: GatewaySettings,
+        _ readSettings: ReadSettings,
+        _ accounts: AccountLimits,
+        in place: TestCluster.Place? = nil,
+        hasPresence: Bool = false
+    ) async throws {
+        let pool = WorkerPool(threads: 3)
+        let feed = ChangeFeed { pool.submit(all: $0) }
+        self.feed = feed
+        var nodeSettings = NodeSettings(serverName: Self.name, partitions: 4)
+        nodeSettings.accounts = accounts
+        node = Node(
+            settings: nodeSettings,
+            log: place?.log
+                ?? MemoryKeyValueStore(families: LogFamilies.all + [.default], durability: .synced),
+            state: state,
+            ring: place?.ring
+                ?? ClusterRing.create(
+                    root: SecretKey([UInt8](repeating: 7, count: 32)),
+                    milliseconds: 1_700_000_000_000,
+                    random: { randomBytes($0) }
+                ),
+            entropy: { randomBytes($0) },
+            writeMark: { _ in },
+            send: { place?.send($0) },
+            publish: { applied in
+                for one in applied {
+                    feed.publish(one.changes, partition: one.partition, applied: one.applied)
+                }
+            },
+            failed: { Issue.record("the node failed: \($0)") }
+        )
+        place?.join(node)
+        let (starting, mark) = (node, place?.mark)
+        // One of three that begin together waits for another, and must not have the threads that start that one.
+        let started: Result<Void, any Error> = await withCheckedContinuation { continuation in
+            let thread = OwnThread {
+                continuation.resume(
+                    returning: Result { _ = try starting.start(mark: mark) { _ in } }
+                )
+            }
+            thread.start()
+            thread.detach()
+        }
+        try started.get()
+        for partition in node.map.groups {
+            feed.publish([], partition: partition, applied: node.applied(partition))
+        }
+        let reading = ReadService(
+            node,
+            settings: readSettings,
+            feed: feed,
+            presence: hasPresence ? PresenceBoard(node) : nil
+        )
+        let troubles = Troubles()
+        self.troubles = troubles
+        gateway = Gateway(
+            settings: settings,
+            node: GatewayNode(node),
+            pool: pool,
+            reading: reading,
+            report: { troubles.add("\($1): \($0)") }
+        )
+        self.accounts = AccountService(gateway)
+        services = ClientServices(
+            self.accounts,
+            media: MediaLibrary(
+                try BlobFolder(files),
+                Thumbnailer(
+                    in: try BlobFolder(files + "/thumbnails"),
+                    under: SecretKey(drawnBy: randomBytes)
+                )
+            )
+        )
+        var router = Router<HTTPRoute>()
+        services.addRoutes(to: &router)
+        WebRoutes.add(to: &router, accounts: self.accounts)
+        var logger = Logger(label: "test")
+        logger.logLevel = .error
+        http = try HTTPServer(
+            listeners: [HTTPListener(host: "127.0.0.1", port: 0)],
+            router: router,
+            logger: logger
+        )
+        port = try await http.start()[0].port
+    }
+
+    package func stop() async {
+        services.releaseLongPolls()
+        await http.stop(withinMilliseconds: 500)
+        gateway.stop {
+            accounts.stop()
+            services.stop()
+        }
+        node.stop()
+        client.stop()
+        try? FileManager.default.removeItem(atPath: files)
+    }
+
+    // MARK: Asking
+
+    package func ask(
+        _ method: String,
+        _ path: String,
+        _ body: String? = nil,
+        token: String? = nil,
+        from source: String = "127.0.0.1",
+        file: TestFile? = nil,
+        fields: [String] = [],
+        port: Int? = nil
+    ) async throws -> TestResponse {
+        let port = port ?? self.port
+        return try await withCheckedThrowingContinuation { continuation in
+            client.submit {
+                continuation.resume(
+                    with: Result {
+                        try exchange(
+                            port,
+                            method,
+                            path,
+                            body,
+                            token: token,
+                            from: source,
+                            file: file,
+                            fields: fields
+                        )
+                    }
+                )
+            }
+        }
+    }
+
+    /// Registers a user of a server that wants the token "tea".
+    package func registered(_ name: String) async throws -> TestUser {
+        try await user(name, auth: #"{"type":"m.login.registration_token","token":"tea"}"#)
+    }
+
+    /// Registers a user and returns what they do everything with.
+    package func user(
+        _ name: String,
+        auth: String = #"{"type":"m.login.dummy"}"#
+    ) async throws -> TestUser {
+        let answer = try await ask(
+            "POST",
+            "/_matrix/client/v3/register",
+            #"{"username":"\#(name)","password":"secret-\#(name)","auth":\#(auth)}"#
+        ).expect(200)
+        return TestUser(
+            server: self,
+            id: try #require(answer["user_id"]?.string),
+            token: try #require(answer["access_token"]?.string)
+        )
+    }
+}
+
+/// Somebody with a token.
+package struct TestUser: Sendable {
+    package let server: TestServer
+    package let id: String
+    package let token: String
+
+    package init(server: TestServer, id: String, token: String) {
+        self.server = server
+        self.id = id
+        self.token = token
+    }
+
+    package func ask(
+        _ method: String,
+        _ path: String,
+        _ body: String? = nil
+    ) async throws -> TestResponse {
+        try await server.ask(method, "/_matrix/client/v3" + path, body, token: token)
+    }
+
+    @discardableResult
+    package func get(_ path: String) async throws -> JSONValue {
+        try await ask("GET", path).expect(200)
+    }
+
+    @discardableResult
+    package func put(_ path: String, _ body: String) async throws -> JSONValue {
+        try await ask("PUT", path, body).expect(200)
+    }
+
+    @discardableResult
+    package func post(_ path: String, _ body: String? = nil) async throws -> JSONValue {
+        try await ask("POST", path, body).expect(200)
+    }
+
+    package func createRoom(_ body: String = "{}") async throws -> String {
+        try #require(try await post("/createRoom", body)["room_id"]?.string)
+    }
+
+    /// The same user on another device.
+    package func secondDevice() async throws -> TestUser {
+        let name = id.dropFirst().prefix { $0 != ":" }
+        let answer = try await server.ask(
+            "POST",
+            "/_matrix/client/v3/login",
+            #"{"type":"m.login.password","user":"\#(name)","password":"secret-\#(name)"}"#
+        ).expect(200)
+        return TestUser(
+            server: server,
+            id: id,
+            token: try #require(answer["access_token"]?.string)
+        )
+    }
+
+    @discardableResult
+    package func say(
+        _ text: String,
+        in room: String,
+        transaction: String = "t1"
+    ) async throws -> String {
+        let answer = try await put(
+            "/rooms/\(room)/send/m.room.message/\(transaction)",
+            #"{"msgtype":"m.text","body":"\#(text)"}"#
+        )
+        return try #require(answer["event_id"]?.string)
+    }
+}
+
+package struct TestResponse: Sendable {
+    package let status: Int
+    package let head: String
+    package let body: [UInt8]
+
+    package var json: JSONValue { (try? JSONValue(parsing: body)) ?? .null }
+    package var text: String { "\(status) \(String(decoding: body, as: UTF8.self))" }
+    /// For people, not for clients.
+    package var isPage: Bool { body.starts(with: Array("<!doctype html>".utf8)) }
+    package var errorCode: String { json["errcode"]?.string ?? "" }
+
+    @discardableResult
+    package func expect(
+        _ status: Int,
+        _ code: String? = nil,
+        sourceLocation: SourceLocation = #_sourceLocation
+    ) -> JSONValue {
+        #expect(
+            self.status == status,
+            "\(String(decoding: body, as: UTF8.self))",
+            sourceLocation: sourceLocation
+        )
+        if let code { #expect(errorCode == code, sourceLocation: sourceLocation) }
+        return json
+    }
+}
+
+package func randomBytes(_ count: Int) -> [UInt8] {
+    (0..<count).map { _ in UInt8.random(in: 0...255) }
+}
