@@ -1,4 +1,5 @@
 import Glibc
+import NIOCore
 
 /// A client that sends exactly the bytes it is told to, over a blocking loopback socket.
 final class RawClient {
@@ -16,15 +17,12 @@ final class RawClient {
         if var bytes = receiveBufferBytes {
             setsockopt(descriptor, SOL_SOCKET, SO_RCVBUF, &bytes, 4)
         }
-        var local = Self.address(source, 0)
-        let size = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let bound = withUnsafePointer(to: &local) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { bind(descriptor, $0, size) }
+        let bound = try SocketAddress(ipAddress: source, port: 0).withSockAddr {
+            bind(descriptor, $0, socklen_t($1))
         }
         guard bound == 0 else { throw Failure(what: "bind", code: errno) }
-        var remote = Self.address("127.0.0.1", port)
-        let connected = withUnsafePointer(to: &remote) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { connect(descriptor, $0, size) }
+        let connected = try SocketAddress(ipAddress: "127.0.0.1", port: port).withSockAddr {
+            connect(descriptor, $0, socklen_t($1))
         }
         guard connected == 0 else { throw Failure(what: "connect", code: errno) }
     }
@@ -35,14 +33,6 @@ final class RawClient {
     }
 
     deinit { Glibc.close(descriptor) }
-
-    private static func address(_ host: String, _ port: Int) -> sockaddr_in {
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_port = UInt16(port).bigEndian
-        inet_pton(AF_INET, host, &address.sin_addr)
-        return address
-    }
 
     func send(_ text: String) throws { try send(Array(text.utf8)) }
 
